@@ -47,7 +47,7 @@ on Redis.
 "quick" needs only the packages of the build, and takes under three minutes after it: the unit tests,
 short simulations, and a few mount tests.
 
-"histories" runs generated calls and faults on a real cluster, and checks them against docs/guarantees.md.
+"histories" runs generated calls and faults on a real cluster, and checks them against docs/reference/contract.md.
 It needs root. Without arguments it runs fixed seeds for about eight minutes, as "long" does. --minutes N
 draws new seeds for N minutes, and --seed N repeats one.
 

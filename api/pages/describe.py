@@ -106,7 +106,7 @@ def main() -> None:
         sys.exit(__doc__)
     routes = json.loads(subprocess.check_output([f"{sys.argv[1]}/tests/mount/mount_tables"]))["routes"]
     stale = []
-    for name, rewrite in ("api/pages/openapi.json", with_schemas), ("docs/operations/access.md", with_roles):
+    for name, rewrite in ("api/pages/openapi.json", with_schemas), ("docs/guide/access.md", with_roles):
         old = (SOURCE / name).read_text(encoding="utf-8")
         new = rewrite(old, routes)
         if new != old and sys.argv[2:]:

@@ -5,7 +5,7 @@
 #include "core/base/base.h"
 #include "core/state/access.h"
 
-/* Any client may hold a new value back for a second (docs/decisions/0023). */
+/* Any client may hold a new value back for a second (docs/internals/decisions/0023). */
 #define PATIENCE_MIN_MS 2000u
 
 bool node_report_unless(struct node *n, bool allowed, const struct access *lacks)

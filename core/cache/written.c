@@ -3,7 +3,7 @@
  *
  * The changes of all values share one count. A dirty copy with changes of this node has the number
  * up to which main memory has them, and each write-back raises it. So later changes never prolong a
- * wait for earlier ones. Three operations wait (docs/decisions/0042):
+ * wait for earlier ones. Three operations wait (docs/internals/decisions/0042):
  *
  *   an acknowledgement (core/queues/ack.c)   until main memory has all earlier changes
  *   core_cache_follow() (op.c)               the same; for the record of a periodic job

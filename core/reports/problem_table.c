@@ -2,7 +2,7 @@
  * problem_table.c - the table of problems.
  *
  * tests/unit/node/problem_table_test.c makes etc/kubernetes/chart/alerts.yml from it, and
- * tests/lib/messages.py makes docs/operations/problems.md.
+ * tests/lib/messages.py makes docs/reference/problems.md.
  */
 #include "include/coordfs/problem_table.h"
 
@@ -14,7 +14,7 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"no majority of the nodes answers: locks, messages and changes wait until one does",
 		"start the voters that are down, or repair the network between them",
 		.cause = "the asked node knows no leader",
-		.see = "operations/troubleshooting.md#there-is-no-leader"},
+		.see = "guide/troubleshoot.md#there-is-no-leader"},
 	[PROBLEM_NO_SESSION] = {"no_session", "cluster", NULL, PROBLEM_CRITICAL, SEEN_DIFFERENTLY,
 		"CoordfsNoSession", "30s",
 		"the asked node has no session, so it grants no locks or jobs",
@@ -31,24 +31,24 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"which it waits. If they are well, report a bug with the file of `coordctl debug`",
 		.cause = "a request has waited for the cluster or Redis for 10 s (or half of "
 			 "`--timeo`, if that is less), and no other problem explains it",
-		.see = "operations/monitoring.md#requests-that-hang"},
+		.see = "guide/monitor.md#requests-that-hang"},
 	[PROBLEM_MEMBER_DEAD] = {"member_dead", "node", "node", PROBLEM_CRITICAL, SEEN_BY_ALL,
 		"CoordfsMemberDead", "1m", "it is down or cut off, and has no session",
 		"start coordd there, or replace or remove the node",
 		.cause = "a member has no session; with the reason, if it is not reached",
-		.see = "operations/members.md#replace-a-dead-node"},
+		.see = "guide/maintain.md#replace-a-dead-node"},
 	[PROBLEM_MEMBER_UNREACHABLE] = {"member_unreachable", "node", "node", PROBLEM_CRITICAL,
 		SEEN_DIFFERENTLY, "CoordfsMemberUnreachable", "1m", "is not reached",
 		"run `coordctl status` on the node that does not reach it",
 		.cause = "some node does not reach a member that has a session, or that was "
 			 "started with other `--peers`",
-		.see = "operations/troubleshooting.md#a-node-is-not-reached"},
+		.see = "guide/troubleshoot.md#a-node-is-not-reached"},
 	[PROBLEM_MEMBER_FORWARDED] = {"member_forwarded", "node", "node", PROBLEM_WARNING,
 		SEEN_BY_ALL, "CoordfsMemberForwarded", "5m", "is reached only through a third node",
 		"open its port to all other nodes, or repair the network between them",
 		.cause = "two nodes have not reached each other for 3 seconds. A third one "
 			 "forwards their channel, so work goes on while that node runs",
-		.see = "operations/troubleshooting.md#a-node-is-not-reached"},
+		.see = "guide/troubleshoot.md#a-node-is-not-reached"},
 	[PROBLEM_CATCHING_UP] = {"catching_up", "node", "node", PROBLEM_WARNING, SEEN_BY_ALL,
 		"CoordfsNodeBehind", "5m", "is catching up",
 		"wait. If there is no progress, check its disk and its link to the leader",
@@ -63,7 +63,7 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"CoordfsDiskLow", "0s", "the disk with the data is full: changes may be refused",
 		"make room on that disk, but delete nothing below --dir",
 		.cause = "a node uses its reserve, or has less than 1 MiB free",
-		.see = "operations/troubleshooting.md#the-disk-is-full"},
+		.see = "guide/troubleshoot.md#the-disk-is-full"},
 	[PROBLEM_DISK_FILLING] = {"disk_filling", "disk", "node", PROBLEM_WARNING, SEEN_BY_MACHINE,
 		"CoordfsDiskFilling", "5m", "the disk with the data is almost full",
 		"make room on that disk, but delete nothing below --dir",
@@ -87,7 +87,7 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"A client needs only a stop and a start",
 		.cause = "`--dir`, or a file of the log in it, was removed, moved or replaced "
 			 "while coordd runs, or `identity` is missing",
-		.see = "operations/members.md#replace-a-dead-node"},
+		.see = "guide/maintain.md#replace-a-dead-node"},
 	[PROBLEM_WRITES_LOST] = {"writes_lost", "value", "node", PROBLEM_CRITICAL, SEEN_BY_MACHINE,
 		"CoordfsWritesLost", "0s", "writes to values were lost",
 		"find their keys under cache.write_lost in the log of that machine, and write them "
@@ -105,7 +105,7 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"disk",
 		.cause = "a node has found damage in its backlog or snapshot, and has not repaired "
 			 "it yet",
-		.see = "operations/troubleshooting.md#messages-are-damaged-or-lost"},
+		.see = "guide/troubleshoot.md#messages-are-damaged-or-lost"},
 	[PROBLEM_STALLED] = {"stalled", "damage", "node", PROBLEM_CRITICAL, SEEN_BY_MACHINE,
 		"CoordfsStalled", "30s",
 		"the node applies nothing, as the log needs messages that are damaged on its disk",
@@ -113,13 +113,13 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"read them. If the files are gone for good, give the messages up with `coordctl "
 		"salvage`",
 		.cause = "damage has kept a node from applying the log for a second",
-		.see = "operations/troubleshooting.md#the-nodes-are-stalled"},
+		.see = "guide/troubleshoot.md#the-nodes-are-stalled"},
 	[PROBLEM_MESSAGES_LOST] = {"messages_lost", "lost messages", "queue", PROBLEM_CRITICAL,
 		SEEN_BY_ALL, "CoordfsMessagesLost", "0s", "no node can read some of its messages",
 		"put the files of backlog/ back, or give the messages up with `coordctl queue skip "
 		"NAME`",
 		.cause = "no member can read some messages of a queue. Clients show only `damage`",
-		.see = "operations/troubleshooting.md#messages-are-damaged-or-lost"},
+		.see = "guide/troubleshoot.md#messages-are-damaged-or-lost"},
 	[PROBLEM_BACKUP_FAILED] = {"backup_failed", "backup", "node", PROBLEM_WARNING,
 		SEEN_BY_MACHINE, "CoordfsBackupFailed", "0s", "the last backup has failed",
 		"remove the cause, and run `coordctl backup` on that node again",
@@ -129,7 +129,8 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"CoordfsQuota", "1m", "messages and values are near their limit",
 		"consume messages or remove values; or raise --store-quota, or give the node more "
 		"disk space",
-		.cause = "messages and values take 90 % of the quota", .see = "limits.md#limits"},
+		.cause = "messages and values take 90 % of the quota",
+		.see = "reference/limits.md#limits"},
 	[PROBLEM_TOKEN_QUOTA] = {"token_quota", "token", "token", PROBLEM_CRITICAL, SEEN_BY_ALL,
 		"CoordfsTokenQuota", "1m", "its quota is nearly full",
 		"consume messages or remove values that count for this token; or raise its quota: "
@@ -137,11 +138,11 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"HTTP tokens",
 		.cause = "90 % of the quota of a token are used. Each node reports client tokens "
 			 "and its own HTTP tokens, and a client its own token",
-		.see = "operations/access.md#rules-for-tokens"},
+		.see = "guide/access.md#rules-for-tokens"},
 	[PROBLEM_STORE_FAULT] = {"store_fault", "store", "node", PROBLEM_CRITICAL, SEEN_BY_MACHINE,
 		"CoordfsStoreFault", "30s", "Redis cannot be used",
 		"check Redis, and the options of that node that begin with --store",
-		.cause = "Redis cannot be used, or is full", .see = "operations/redis.md#failures"},
+		.cause = "Redis cannot be used, or is full", .see = "reference/redis.md#failures"},
 	[PROBLEM_STORE_UNSAFE] = {"store_unsafe", "store", "node", PROBLEM_WARNING, SEEN_BY_MACHINE,
 		"CoordfsStoreUnsafe", "0s", "a crash of Redis would lose what was acknowledged",
 		"give Redis appendonly yes, appendfsync always and no-appendfsync-on-rewrite no",
@@ -153,7 +154,7 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"redis-replicated from the directory of each node, and run `coordctl restart` "
 		"there",
 		.cause = "a master of Redis has had a replica, and now has none that confirms",
-		.see = "operations/redis.md#failover"},
+		.see = "reference/redis.md#failover"},
 	[PROBLEM_STORE_MISSING] = {"store_missing", "store", "node", PROBLEM_CRITICAL,
 		SEEN_BY_MACHINE, "CoordfsStoreMissing", "0s",
 		"a message or value was not found in Redis",
@@ -169,7 +170,7 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"use Linux 6.15 or later, or remove the cause that `coordctl status` names. Until "
 		"then, use `coordctl queue run`, or begin workers with `exec < QUEUE`",
 		.cause = "the kernel hides the exit statuses of workers",
-		.see = "operations/install.md#the-kernel"},
+		.see = "guide/install.md#the-kernel"},
 	[PROBLEM_NO_DESCENDANTS] = {"no_descendants", "kernel", "node", PROBLEM_CRITICAL,
 		SEEN_BY_MACHINE, "CoordfsNoDescendants", "0s",
 		"coordd cannot find the processes that have inherited a lock: when the lock is "
@@ -194,7 +195,7 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"remove the cause that `coordctl status` names, and restart coordd. Or accept "
 		"this with `-o nokcache`",
 		.cause = "Yama does not let coordd trace programs",
-		.see = "operations/install.md#security-policies"},
+		.see = "guide/install.md#security-policies"},
 	[PROBLEM_NO_INOTIFY] = {"no_inotify", "kernel", "node", PROBLEM_NOTICE, SEEN_BY_MACHINE,
 		"CoordfsNoInotify", "0s", "inotify does not report all changes from other machines",
 		"remove the cause that `coordctl status` names: run coordd as root, and give "
@@ -221,7 +222,7 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"the guard cannot be started: if coordd dies, nobody signals the holders of its "
 		"locks",
 		"raise the limits of coordd for processes and open files",
-		.cause = "the guard cannot be started", .see = "takeover.md#the-guard"},
+		.cause = "the guard cannot be started", .see = "internals/takeover.md#the-guard"},
 	[PROBLEM_CRASHING] = {"crashing", "machine", "node", PROBLEM_CRITICAL, SEEN_BY_MACHINE,
 		"CoordfsCrashing", "0s", "coordd is killed or crashes again and again",
 		"look for supervisor.restart in its log, and for the OOM killer in `dmesg`. Give "
@@ -286,14 +287,14 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"messages; or purge the queue, or spread the workers over more nodes",
 		.cause = "a token or user has three quarters of its share of a node's messages in "
 			 "flight",
-		.see = "limits.md#the-share-of-a-token"},
+		.see = "reference/limits.md#the-share-of-a-token"},
 	[PROBLEM_SHARE_WAITING] = {"share_waiting", "share", "node", PROBLEM_WARNING,
 		SEEN_BY_MACHINE, "CoordfsShareWaiting", "1m",
 		"a caller is near its share of the requests that may wait",
 		"end its programs that leave requests open, or spread them over more nodes",
 		.cause = "a token or user has three quarters of its share of a node's open "
 			 "requests, or of its waiting pops",
-		.see = "limits.md#the-share-of-a-token"},
+		.see = "reference/limits.md#the-share-of-a-token"},
 	[PROBLEM_SHARE_OBJECTS] = {"share_objects", "share", "node", PROBLEM_WARNING,
 		SEEN_BY_MACHINE, "CoordfsShareObjects", "1m",
 		"a token is near its share of the queues, locks or names",
@@ -302,7 +303,7 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"one",
 		.cause = "a token has three quarters of its share of the queues, locks, values of "
 			 "locks, or names. The leader reports this",
-		.see = "limits.md#the-share-of-a-token"},
+		.see = "reference/limits.md#the-share-of-a-token"},
 	[PROBLEM_VALUE_BLOCKED] = {"value_blocked", "value", "node", PROBLEM_CRITICAL, SEEN_BY_ALL,
 		"CoordfsValueBlocked", "0s",
 		"programs wait until this machine gives up a cached value",
@@ -351,7 +352,7 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"lower keep_results of the queue, or raise --store-quota",
 		.cause = "the oldest finished jobs of a queue were dropped to leave room in the "
 			 "store",
-		.see = "limits.md#a-full-store"},
+		.see = "reference/limits.md#a-full-store"},
 	[PROBLEM_LONG_JOB] = {"long_job", "job", "queue", PROBLEM_NOTICE, SEEN_BY_ALL,
 		"CoordfsLongJob", "1h", "a worker has had a message for long",
 		"if the job hangs, end its worker, or give the queue a timeout",

@@ -167,7 +167,7 @@ int ctl_explain(const struct ctl *ctl)
 			name, similar_name(name));
 	}
 	ctl_fail(CTL_NO,
-		"'%s' is not a problem, warning or error: docs/operations/problems.md lists them",
+		"'%s' is not a problem, warning or error: docs/reference/problems.md lists them",
 		name);
 }
 

@@ -15,7 +15,7 @@ const struct log_row fatal_rows[] = {
 		"says which",
 		"check that this machine reaches that address, that both have the same secret, and "
 		"that `coordctl status` there shows a leader. Then start coordd again",
-		.see = "operations/members.md#add-a-node"},
+		.see = "guide/maintain.md#add-a-node"},
 	{"cannot listen on", "fatal",
 		"another program has this port or socket, the address is not one of this machine, "
 		"or the user of coordd may not use it",
@@ -33,17 +33,17 @@ const struct log_row fatal_rows[] = {
 		"install the package fuse3, and let the user of coordd use `/dev/fuse` and write "
 		"to the mount point. For a user other than root, `-o allow_other` needs "
 		"`user_allow_other` in `/etc/fuse.conf`",
-		.see = "operations/install.md#security-policies"},
+		.see = "guide/install.md#security-policies"},
 	{"the kernel's FUSE", "fatal",
 		"the kernel, or a sandbox that stands in for it, does not pass locks on to coordd, "
 		"or has not completed the mount",
 		"run coordd on a supported kernel. Without --mount, it still serves the HTTP API",
-		.see = "operations/install.md#the-kernel"},
+		.see = "guide/install.md#the-kernel"},
 	{"does not hand over", "fatal",
 		"the running coordd has refused --take-over, and keeps the mount and its locks",
 		"remove the cause that the line names, and start the new coordd again. If you stop "
 		"the running one first, its locks are lost",
-		.see = "takeover.md#the-check-before-a-planned-restart"},
+		.see = "internals/takeover.md#the-check-before-a-planned-restart"},
 	{"the HTTP API cannot use TLS", "fatal",
 		"GnuTLS has refused the certificate or the key, or this machine's policy forbids "
 		"what they need",
@@ -56,37 +56,37 @@ const struct log_row fatal_rows[] = {
 		"the disk of --dir is full or read-only, or the directory belongs to another user",
 		"make room on the disk, but not below --dir, or give that directory to the user of "
 		"coordd",
-		.see = "operations/troubleshooting.md#the-disk-is-full"},
+		.see = "guide/troubleshoot.md#the-disk-is-full"},
 	{"which this release does not know", "fatal", "a later release has written the log",
 		"install that release again, or restore a backup from before the upgrade",
-		.see = "operations/upgrade.md#going-back"},
+		.see = "reference/compatibility.md#going-back"},
 	{"an entry of a newer release", "fatal", "a later release has written a command of the log",
 		.remedy_of = "which this release does not know",
-		.see = "operations/upgrade.md#going-back"},
+		.see = "reference/compatibility.md#going-back"},
 	{"written by another release", "fatal", "a later release has written the snapshot",
 		.remedy_of = "which this release does not know",
-		.see = "operations/upgrade.md#going-back"},
+		.see = "reference/compatibility.md#going-back"},
 	{": offset", "fatal",
 		"the file of --dir that the line names is damaged or missing, so the node may lack "
 		"what it has acknowledged",
 		"check the disk, and replace the node. Do not repair the directory, and do not "
 		"delete parts of it",
-		.see = "operations/troubleshooting.md#the-log-is-damaged"},
+		.see = "guide/troubleshoot.md#the-log-is-damaged"},
 	{"there is no log", "fatal", "parts of --dir were deleted, or were not copied",
-		.remedy_of = ": offset", .see = "operations/members.md#replace-a-dead-node"},
+		.remedy_of = ": offset", .see = "guide/maintain.md#replace-a-dead-node"},
 	{"its content was refused", "fatal",
 		"the snapshot is from a later release, or its content is damaged",
 		"after a downgrade, install the later release again. Otherwise check the disk, and "
 		"replace the node",
-		.see = "operations/members.md#replace-a-dead-node"},
+		.see = "guide/maintain.md#replace-a-dead-node"},
 	{"the log or the snapshot in", "fatal",
 		"the data in --dir is from a later release, contradicts itself, or does not fit "
 		"into memory",
 		"if the line names memory, give coordd more. After a downgrade, install the later "
 		"release again. Otherwise check the disk, and replace the node",
-		.see = "operations/members.md#replace-a-dead-node"},
+		.see = "guide/maintain.md#replace-a-dead-node"},
 	{"crash:", "fatal", "coordd has met a bug. The next lines are its backtrace",
 		"report it, with these lines and the file that `coordctl debug` writes",
-		.see = "operations/troubleshooting.md#coordd-has-crashed"},
+		.see = "guide/troubleshoot.md#coordd-has-crashed"},
 	{NULL},
 };

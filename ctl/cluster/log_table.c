@@ -2,7 +2,7 @@
  * log_table.c - each warning and error of the log of coordd, with its cause and remedy.
  *
  * `coordctl explain` prints the rows. tests/lib/messages.py compares them with the events that the
- * code logs, and makes docs/operations/problems.md from them. Keep them sorted by name.
+ * code logs, and makes docs/reference/problems.md from them. Keep them sorted by name.
  */
 #include "ctl/cluster/log_table.h"
 
@@ -50,13 +50,12 @@ const struct log_row log_rows[] = {
 	{"backlog.damaged", "error",
 		"messages in a file of backlog/ cannot be read, or are damaged. The node repairs "
 		"them from the other nodes",
-		.remedy_of = "damage",
-		.see = "operations/troubleshooting.md#messages-are-damaged-or-lost"},
+		.remedy_of = "damage", .see = "guide/troubleshoot.md#messages-are-damaged-or-lost"},
 	{"backlog.lost", "error",
 		"every member has answered that it has no readable copy of some messages. Their "
 		"queue stops before them",
 		.remedy_of = "messages_lost",
-		.see = "operations/troubleshooting.md#messages-are-damaged-or-lost"},
+		.see = "guide/troubleshoot.md#messages-are-damaged-or-lost"},
 	{"backlog.remove", "warning",
 		"a file of backlog/ that is no longer needed could not be removed. It only takes "
 		"room",
@@ -70,7 +69,7 @@ const struct log_row log_rows[] = {
 		"the nodes are given up",
 		"remove them from their queues with `coordctl queue skip NAME`, and push their "
 		"jobs again",
-		.see = "operations/troubleshooting.md#the-nodes-are-stalled"},
+		.see = "guide/troubleshoot.md#the-nodes-are-stalled"},
 	{"backlog.skipped", "warning",
 		"`coordctl queue skip` has removed so many lost messages from a queue",
 		"push their jobs again if they are still needed"},
@@ -79,7 +78,7 @@ const struct log_row log_rows[] = {
 		.remedy_of = "write_failed"},
 	{"backup.failed", "error",
 		"a backup could not be made, delivered or saved: error= says why",
-		.remedy_of = "backup_failed", .see = "operations/backup.md"},
+		.remedy_of = "backup_failed", .see = "reference/backups.md"},
 	{"cache.write_lost", "warning",
 		"a write to the value key= was not on disk yet, and is lost unless another machine "
 		"has it. With why=session-lost, this machine has lost its session. With "
@@ -88,45 +87,45 @@ const struct log_row log_rows[] = {
 		"left_out= counts earlier losses that have no line",
 		"write the value anew: until then, its fsync and mv fail on this machine. Let "
 		"programs call fsync for writes that must last",
-		.see = "guarantees.md#values"},
+		.see = "reference/contract.md#values"},
 	{"client.cut_off", "warning",
 		"this server has closed the connection of a client, which reads too slowly, speaks "
 		"another format, or has a token that is revoked or expired: see reason=",
 		"check the load and the link of a slow client, which connects again by itself. "
 		"Upgrade a client of another format. Replace a token with `coordctl token "
 		"--client`",
-		.see = "operations/clients.md"},
+		.see = "reference/clients.md"},
 	{"clock.stepped", "warning",
 		"the cluster's clock has jumped by by_ms=, because it follows the wall clocks of "
 		"most voters, and these have changed",
 		"do nothing if their clocks were corrected. Otherwise run NTP on all voters",
-		.see = "operations/install.md#clocks"},
+		.see = "guide/install.md#clocks"},
 	{"clock.wrong", "warning",
 		"the wall clock of the machine node= is more than 2 seconds off the cluster's time",
-		.remedy_of = "clock", .see = "operations/install.md#clocks"},
+		.remedy_of = "clock", .see = "guide/install.md#clocks"},
 	{"command.refused", "error",
 		"the leader has dropped a command of the machine from=, because the command is "
 		"malformed, of an unknown format, or names another sender",
 		"install the same release on all machines. If they have it already, report a bug",
-		.see = "operations/upgrade.md"},
+		.see = "reference/compatibility.md"},
 	{"disk.space", "error",
 		"the disk of --dir is full, and the log uses its reserve. The node hands "
 		"leadership to one that has room, and stops when the reserve is used up",
-		.remedy_of = "disk_full", .see = "operations/troubleshooting.md#the-disk-is-full"},
+		.remedy_of = "disk_full", .see = "guide/troubleshoot.md#the-disk-is-full"},
 	{"frame.bad", "warning", "a message of the machine from= cannot be decoded, and is dropped",
 		"install the same release on all machines. If they have it already, report a bug",
-		.see = "operations/upgrade.md"},
+		.see = "reference/compatibility.md"},
 	{"fs.lost", "warning",
 		"a process on this machine has lost the lock that the line names, because the "
 		"session has ended or somebody has forced a release",
 		"look for session.lost before this line. Without one, `coordctl events` shows who "
 		"has forced the release",
-		.see = "operations/troubleshooting.md#programs-get-sigterm-or-eio-on-lock-files"},
+		.see = "guide/troubleshoot.md#programs-get-sigterm-or-eio-on-lock-files"},
 	{"fs.lost_all", "warning",
 		"more than 20 locks were lost, or processes signalled, at once. The line has the "
 		"totals, as fs.lost and fs.signal name only the first 20",
 		"look for session.lost before this line",
-		.see = "operations/troubleshooting.md#programs-get-sigterm-or-eio-on-lock-files"},
+		.see = "guide/troubleshoot.md#programs-get-sigterm-or-eio-on-lock-files"},
 	{"fs.no_kcmp", "warning",
 		"the kernel refuses kcmp(2), so coordd cannot compare open files. The signal of a "
 		"lost lock can miss a command that has opened the lock again, or reach the child "
@@ -137,7 +136,7 @@ const struct log_row log_rows[] = {
 		"a process got a lock while it had a value open whose pages in the kernel could "
 		"not be brought up to date. It may copy old bytes, or append at an old offset",
 		"make the program open the value after it has taken the lock",
-		.see = "programs.md#programs-that-copy-or-map-values"},
+		.see = "reference/programs.md#programs-that-copy-or-map-values"},
 	{"fs.queue_lost", "warning",
 		"a file of a queue was closed with a last line that has no newline, and the push "
 		"of that line has failed: see status=",
@@ -155,19 +154,19 @@ const struct log_row log_rows[] = {
 	{"fs.signal", "warning",
 		"coordd has sent the signal of --lost-signal to a process that has lost a lock",
 		"look for session.lost or fs.lost near this line, and start the program again",
-		.see = "operations/troubleshooting.md#programs-get-sigterm-or-eio-on-lock-files"},
+		.see = "guide/troubleshoot.md#programs-get-sigterm-or-eio-on-lock-files"},
 	{"fs.slow_search", "warning",
 		"the search for the processes that have a lost lock took more than half of the "
 		"lease's margin. If ms= is near margin_ms= or above it, one of them may have run "
 		"beside the next holder",
 		"raise --ttl on this machine, as the margin is a tenth of it",
-		.see = "limits.md#limits"},
+		.see = "reference/limits.md#limits"},
 	{"fs.stuck", "warning",
 		"a child of a killed coordd has kept the mount open, and nobody has taken the "
 		"mount over",
 		"do nothing if next= says that the mount was aborted. Otherwise run `umount -f` on "
 		"the mount point, as root",
-		.see = "takeover.md#what-is-left-of-a-killed-coordd"},
+		.see = "internals/takeover.md#what-is-left-of-a-killed-coordd"},
 	{"fs.unmounted", "warning",
 		"the kernel has ended the mount's connection: somebody has unmounted the tree, or "
 		"aborted the mount. coordd stops",
@@ -185,44 +184,44 @@ const struct log_row log_rows[] = {
 		"the guard, which signals the holders of locks if coordd hangs or dies, has ended. "
 		"coordd starts another one",
 		"find out who has killed it, for example the OOM killer in `dmesg`",
-		.see = "takeover.md#the-guard"},
+		.see = "internals/takeover.md#the-guard"},
 	{"guard.no_journal", "warning",
 		"a stand-by process cannot open the journal of the node, so it could not signal "
 		"the holders of locks",
 		"if coordd runs in that directory, give the stand-by the same user and the same "
 		"/dev/shm",
-		.see = "takeover.md#the-supervisor"},
+		.see = "internals/takeover.md#the-supervisor"},
 	{"guard.no_socket", "warning",
 		"the socket DIR/guard.sock could not be made. After a kill, the next coordd may "
 		"have to mount anew, and open files lose their locks",
 		"check the disk of --dir for room, free inodes and permissions, and restart coordd",
-		.see = "takeover.md#the-guard"},
+		.see = "internals/takeover.md#the-guard"},
 	{"guard.off", "warning",
 		"the guard cannot be started. coordd tries again; until then, nobody signals the "
 		"holders of locks if coordd dies",
-		.remedy_of = "no_guard", .see = "takeover.md#the-guard"},
+		.remedy_of = "no_guard", .see = "internals/takeover.md#the-guard"},
 	{"guard.stood_in", "warning",
 		"a stand-by process has signalled holders of locks, because neither coordd nor its "
 		"guard did so when their locks ended",
 		"find out why both were killed or frozen, as with their whole container, and start "
 		"the signalled programs again",
-		.see = "takeover.md#the-supervisor"},
+		.see = "internals/takeover.md#the-supervisor"},
 	{"handover.declined", "warning",
 		"a coordd with --take-over has found that it could not serve this mount: text= "
 		"says why. The running coordd goes on",
 		"remove the cause, and start the new coordd again",
-		.see = "takeover.md#the-check-before-a-planned-restart"},
+		.see = "internals/takeover.md#the-check-before-a-planned-restart"},
 	{"handover.no_socket", "warning",
 		"the socket DIR/handover.sock could not be made, so a coordd with --take-over "
 		"cannot ask this one for the mount",
 		"check the disk of --dir for room, free inodes and permissions, and restart coordd",
-		.see = "takeover.md#the-supervisor"},
+		.see = "internals/takeover.md#the-supervisor"},
 	{"http.denied", "warning",
 		"a request at the port for nodes was refused, for example because it had a wrong "
 		"secret, was not encrypted, or came from a node that is no member: see reason=",
 		"if addr= is one of your machines, look for peer.not_reached or server.not_reached "
 		"in its log. Otherwise close the port to that address",
-		.see = "operations/access.md#ports"},
+		.see = "guide/access.md#ports"},
 	{"http.watch", "warning",
 		"the kernel has refused to watch the connection of a waiting HTTP request. If that "
 		"client goes away, coordd notices it only later",
@@ -235,36 +234,36 @@ const struct log_row log_rows[] = {
 	{"journal.full", "warning",
 		"/dev/shm has no room for the journal: locks are refused, or no coordd can take "
 		"over the mount, as effect= says",
-		.remedy_of = "journal_full", .see = "takeover.md#the-journal"},
+		.remedy_of = "journal_full", .see = "internals/takeover.md#the-journal"},
 	{"journal.not_linked", "warning",
 		"the journal could be made neither in /dev/shm with a link in --dir, nor in --dir. "
 		"It is only in memory, so after a kill the next coordd may have to mount anew",
 		"check the disk of --dir for room, free inodes and permissions, then stop coordd "
 		"and start it",
-		.see = "takeover.md#the-journal"},
+		.see = "internals/takeover.md#the-journal"},
 	{"journal.not_shared", "warning",
 		"the journal could not be made in /dev/shm, or not linked from --dir. coordd tries "
 		"--dir, where a frozen disk would block it",
 		"give coordd a /dev/shm that it may write and that has room, then stop coordd and "
 		"start it",
-		.see = "takeover.md#the-journal"},
+		.see = "internals/takeover.md#the-journal"},
 	{"kernel.lacks", "warning",
 		"the kernel or a security policy denies coordd something that it needs: text= says "
 		"what. The status has the problem no_exit_status or no_page_cache",
-		"follow advice= in the line", .see = "operations/install.md#security-policies"},
+		"follow advice= in the line", .see = "guide/install.md#security-policies"},
 	{"lock.not_refreshed", "warning",
 		"a lock on a range, or one that is taken by a rename, was granted before the "
 		"values that its holder has open were up to date. The holder may copy or map old "
 		"bytes",
 		"make the program open values after it has taken the lock. Look for value_blocked "
 		"in `coordctl status`",
-		.see = "programs.md#programs-that-copy-or-map-values"},
+		.see = "reference/programs.md#programs-that-copy-or-map-values"},
 	{"lock.own_name", "warning",
 		"a program has taken a lock by creating its file, as Java's createNewFile() does, "
 		"and asks for it again through another descriptor. That request waits or fails "
 		"until the file is removed",
 		"remove the file, and give the program a name in cache/",
-		.see = "programs.md#lock-files-that-belong-in-cache"},
+		.see = "reference/programs.md#lock-files-that-belong-in-cache"},
 	{"mount.gone", "warning",
 		"coordd stops, because its tree was unmounted or aborted. The line follows "
 		"fs.unmounted",
@@ -285,31 +284,30 @@ const struct log_row log_rows[] = {
 	{"node.removed", "error", "this node was removed from the cluster, and stops",
 		"do nothing if that was intended. To use the machine again, remove its directory, "
 		"and let it join as a new node",
-		.see = "operations/members.md#add-a-node"},
+		.see = "guide/maintain.md#add-a-node"},
 	{"options.ignored", "warning", "a line of the options file has no effect: text= names it",
 		"put all options into one line COORDD_OPTIONS=, and restart coordd"},
 	{"peer.copy", "warning",
 		"a second process, at addr=, has the directory of the node id=, as on a cloned "
 		"machine. It is refused",
 		"stop the copy, remove its directory, and let its machine join as a new node",
-		.see = "operations/members.md#never-use-a-copy-of-a-directory"},
+		.see = "guide/maintain.md#never-use-a-copy-of-a-directory"},
 	{"peer.down", "info", "the connection to that node has ended: see reason=",
 		"do nothing if the node was stopped or restarted. If it stays away, "
 		"`peer.not_reached` follows and says what to check"},
 	{"peer.not_reached", "warning",
 		"this node has not reached the member id= for 3 seconds: reason= says why",
-		"follow next= in the line",
-		.see = "operations/troubleshooting.md#a-node-is-not-reached"},
+		"follow next= in the line", .see = "guide/troubleshoot.md#a-node-is-not-reached"},
 	{"peer.other_list", "warning",
 		"the node id= was started with another list of nodes in --peers than this one",
 		"give all nodes the same --peers: start a new cluster again with empty "
 		"directories, or replace the node whose list was wrong",
-		.see = "operations/members.md#replace-a-dead-node"},
+		.see = "guide/maintain.md#replace-a-dead-node"},
 	{"peer.overflow", "warning",
 		"the node id= takes data more slowly than this one sends it. The buffer is full, "
 		"and messages to it are dropped; those that are needed are sent again",
 		"check the link to that node, and whether the node hangs or is overloaded",
-		.see = "limits.md#slow-links"},
+		.see = "reference/limits.md#slow-links"},
 	{"peers.local_address", "warning",
 		"a new node has an address such as 127.0.0.1, which other machines cannot reach",
 		"do nothing if all nodes are on one machine, or use tunnels. Otherwise start the "
@@ -321,7 +319,7 @@ const struct log_row log_rows[] = {
 	{"queue.exit_status_lost", "warning",
 		"coordd could not learn the exit status of a worker that had closed its queue. The "
 		"job counts as done, although it may have failed",
-		.remedy_of = "no_exit_status", .see = "operations/install.md#the-kernel"},
+		.remedy_of = "no_exit_status", .see = "guide/install.md#the-kernel"},
 	{"queue.line_dropped", "warning",
 		"text after the last newline was not pushed, as it may be half a job: its writer "
 		"has failed or was killed, a write has failed, or the queue has the setting "
@@ -338,13 +336,13 @@ const struct log_row log_rows[] = {
 		"push the missing jobs again: for ten minutes, this machine has copies in the file "
 		"that copies= names, if it names one. Use `coordctl queue run`, or read one "
 		"message at a time",
-		.see = "programs.md#programs-that-read-queues"},
+		.see = "reference/programs.md#programs-that-read-queues"},
 	{"queue.reopened", "warning",
 		"a reader has opened a queue through /dev/stdin or /dev/fd/N. The script's own "
 		"descriptor does not hold the job, so a later failure does not give it back",
 		"read from the descriptor, as `read <&3` does. Readers that share a bind mount of "
 		"one queue also cause this line, and lose nothing",
-		.see = "programs.md#programs-that-read-queues"},
+		.see = "reference/programs.md#programs-that-read-queues"},
 	{"raft.bad_message", "warning",
 		"a message of Raft from the node from= breaks the rules of the protocol, as fault= "
 		"says, and is dropped",
@@ -354,20 +352,20 @@ const struct log_row log_rows[] = {
 		"committed, or has got from the same leader. The node refuses it. A node has lost "
 		"synced data or runs from a copy of its directory, or coordd has a bug",
 		.remedy_of = "raft.two_leaders",
-		.see = "operations/members.md#never-use-a-copy-of-a-directory"},
+		.see = "guide/maintain.md#never-use-a-copy-of-a-directory"},
 	{"raft.forgot", "error",
 		"this node has lost entries that it had acknowledged, or its vote: its directory "
 		"is an older copy, or its disk has lost synced data. The node stops, and does not "
 		"start from this directory again",
 		"check the disk. Remove the node from the cluster, empty its directory, and let it "
 		"join as a new node",
-		.see = "operations/members.md#replace-a-dead-node"},
+		.see = "guide/maintain.md#replace-a-dead-node"},
 	{"raft.impossible_ack", "error",
 		"the node from= has acknowledged an entry or a heartbeat that this leader has "
 		"never sent. The leader ignores that. A node has lost synced data or runs from a "
 		"copy of its directory, or coordd has a bug",
 		.remedy_of = "raft.two_leaders",
-		.see = "operations/members.md#never-use-a-copy-of-a-directory"},
+		.see = "guide/maintain.md#never-use-a-copy-of-a-directory"},
 	{"raft.out_full", "warning",
 		"Raft had more messages to send at once than its buffer takes, and has dropped "
 		"one. Raft repeats what is needed",
@@ -376,7 +374,7 @@ const struct log_row log_rows[] = {
 		"the leader has not heard from a majority of the voters in time, and steps down",
 		"start the voters that are down, or repair the network. If machines or links are "
 		"only slow, raise --election-timeout",
-		.see = "operations/troubleshooting.md#there-is-no-leader"},
+		.see = "guide/troubleshoot.md#there-is-no-leader"},
 	{"raft.transfer_failed", "warning",
 		"the leader wanted to hand leadership to the node to=, which has not taken it in "
 		"time",
@@ -389,12 +387,12 @@ const struct log_row log_rows[] = {
 		"keep the logs of all nodes, and run `coordctl backup`. Stop and replace any node "
 		"that was cloned, or was started from a snapshot of its disk. If there is none, "
 		"report a bug",
-		.see = "operations/members.md#never-use-a-copy-of-a-directory"},
+		.see = "guide/maintain.md#never-use-a-copy-of-a-directory"},
 	{"relay.crashed", "warning",
 		"the previous coordd has crashed or was killed, and this one takes over its mount. "
 		"The line session.relay has the result",
 		"look for the cause in the log before this line, and for the OOM killer in `dmesg`",
-		.see = "limits.md#coordd-is-killed-and-is-back-in-time"},
+		.see = "reference/limits.md#coordd-is-killed-and-is-back-in-time"},
 	{"relay.failed", "warning",
 		"a planned restart could not start the new program: error= says why. The running "
 		"coordd goes on",
@@ -404,33 +402,33 @@ const struct log_row log_rows[] = {
 		"a planned restart took so long that commands of `coordctl lock run`, `coordctl "
 		"queue run` or `coordctl cron` have lost their locks or jobs",
 		"start those commands again, with a longer --ttl",
-		.see = "takeover.md#a-slow-start"},
+		.see = "internals/takeover.md#a-slow-start"},
 	{"relay.refused", "warning",
 		"a planned restart or a handover was refused or given up: text= says why. The "
 		"running coordd goes on",
 		"remove the cause, and try again",
-		.see = "takeover.md#the-check-before-a-planned-restart"},
+		.see = "internals/takeover.md#the-check-before-a-planned-restart"},
 	{"secret.refused", "warning",
 		"the changed file of --secret-file cannot be used: text= says why. The former "
 		"secret stays valid",
-		.remedy_of = "secret_refused", .see = "operations/access.md#change-the-secret"},
+		.remedy_of = "secret_refused", .see = "guide/access.md#change-the-secret"},
 	{"server.not_reached", "warning",
 		"this client has tried all servers that it knows, and none has admitted it. "
 		"reason= is that of the last one. The client keeps trying",
-		.remedy_of = "no_server", .see = "operations/clients.md"},
+		.remedy_of = "no_server", .see = "reference/clients.md"},
 	{"session.lost", "warning",
 		"this machine has lost its session, and with it all its locks and messages in "
 		"flight. With why=lease-ran-out, no leader has answered for the TTL; "
 		"why=clean-shutdown is a normal stop",
 		"unless it was a stop, look before this line for peer.down, elections, and pauses "
 		"of the machine. If such pauses are normal, raise --ttl",
-		.see = "operations/troubleshooting.md#programs-get-sigterm-or-eio-on-lock-files"},
+		.see = "guide/troubleshoot.md#programs-get-sigterm-or-eio-on-lock-files"},
 	{"session.older_member", "warning",
 		"a member whose release is too old to work with this one still has a session. This "
 		"node waits until "
 		"that session has ended",
 		"stop and upgrade that member. If it is stopped already, wait for its TTL",
-		.see = "operations/upgrade.md"},
+		.see = "reference/compatibility.md"},
 	{"session.relay", "info",
 		"a takeover has ended. how= says whether the new coordd has kept the locks and "
 		"jobs of the previous one, or why not",
@@ -446,7 +444,7 @@ const struct log_row log_rows[] = {
 		"memory",
 		"check the disk of --dir, and keep the node running until the problem damage has "
 		"gone from `coordctl status`",
-		.see = "operations/troubleshooting.md#messages-are-damaged-or-lost"},
+		.see = "guide/troubleshoot.md#messages-are-damaged-or-lost"},
 	{"snapshot.failed", "error",
 		"writing or installing a snapshot has failed, for another reason than a full disk. "
 		"coordd stops",
@@ -455,12 +453,11 @@ const struct log_row log_rows[] = {
 		"this node is stalled by damaged messages, and fetches a snapshot from a member "
 		"that is ahead",
 		"wait until the node has caught up. Then check its disk",
-		.see = "operations/troubleshooting.md#the-nodes-are-stalled"},
+		.see = "guide/troubleshoot.md#the-nodes-are-stalled"},
 	{"snapshot.no_room", "error",
 		"a snapshot does not fit on the disk, so the log cannot be shortened, or the node "
 		"cannot catch up",
-		.remedy_of = "snapshot_failed",
-		.see = "operations/troubleshooting.md#the-disk-is-full"},
+		.remedy_of = "snapshot_failed", .see = "guide/troubleshoot.md#the-disk-is-full"},
 	{"snapshot.read", "warning",
 		"a part of the snapshot, which another node needs, could not be read",
 		"check the disk of --dir, and the limit of coordd for open files"},
@@ -476,13 +473,13 @@ const struct log_row log_rows[] = {
 		"the snapshot on this node's disk cannot be loaded: text= says why. coordd stops",
 		"if text= names a newer format, install the release that has written it. If it "
 		"names damage, check the disk, and replace the node. Do not delete the file",
-		.see = "operations/troubleshooting.md#the-log-is-damaged"},
+		.see = "guide/troubleshoot.md#the-log-is-damaged"},
 	{"store.busy", "warning",
 		"Redis has answered a request with an error, such as LOADING, READONLY or "
 		"CLUSTERDOWN. coordd repeats the request",
 		"do nothing during a start or a failover of Redis. Otherwise remove the cause that "
 		"text= names",
-		.see = "operations/redis.md#failures"},
+		.see = "reference/redis.md#failures"},
 	{"store.credentials", "warning",
 		"the changed password or certificates for Redis cannot be used. The former ones "
 		"stay valid",
@@ -490,49 +487,49 @@ const struct log_row log_rows[] = {
 	{"store.down", "warning",
 		"Redis could not be used for 3 seconds. Calls that need it wait, and fail after "
 		"--timeo. The line store.ok marks the end",
-		.remedy_of = "store_fault", .see = "operations/redis.md#failures"},
+		.remedy_of = "store_fault", .see = "reference/redis.md#failures"},
 	{"store.lost", "warning",
 		"the connection to a server of Redis has ended. coordd connects again",
 		"do nothing if Redis was restarted. Otherwise check that server and the network",
-		.see = "operations/redis.md#failures"},
+		.see = "reference/redis.md#failures"},
 	{"store.missing", "error",
 		"Redis lacks the bytes of a message, so the message goes to the dead letters",
-		.remedy_of = "store_missing", .see = "operations/redis.md#failures"},
+		.remedy_of = "store_missing", .see = "reference/redis.md#failures"},
 	{"store.none", "error",
 		"a message or a value is in Redis, but this node was started without --store",
-		"give this node the same --store as the others", .see = "operations/redis.md"},
+		"give this node the same --store as the others", .see = "reference/redis.md"},
 	{"store.ok", "info", "Redis can be used again, after `store.down`", "do nothing"},
 	{"store.refused", "error",
 		"a server of Redis cannot serve as the store: it refuses the password, may evict "
 		"data, or is a replica, a Sentinel or a single server where another kind is "
 		"expected",
 		"correct what the line names, in Redis or in the options that begin with --store",
-		.see = "operations/redis.md#the-server"},
+		.see = "reference/redis.md#the-server"},
 	{"store.unknown", "warning",
 		"Redis does not tell its settings, so coordd cannot check that it syncs what it "
 		"acknowledges",
-		.remedy_of = "store_unsafe", .see = "operations/redis.md#the-server"},
+		.remedy_of = "store_unsafe", .see = "reference/redis.md#the-server"},
 	{"store.unreached", "warning",
 		"coordd cannot resolve or connect to a server of Redis, or a Redis Cluster does "
 		"not name all its servers. coordd keeps trying",
-		.remedy_of = "store_fault", .see = "operations/redis.md#failures"},
+		.remedy_of = "store_fault", .see = "reference/redis.md#failures"},
 	{"store.unsafe", "error",
 		"Redis does not sync what it acknowledges, so its crash would lose messages and "
 		"values",
-		.remedy_of = "store_unsafe", .see = "operations/redis.md#the-server"},
+		.remedy_of = "store_unsafe", .see = "reference/redis.md#the-server"},
 	{"supervisor.restart", "warning",
 		"the supervisor starts coordd again, because it has hung, was killed or has "
 		"failed, or its successor has ended: see cause=",
 		"look at the log before this line, and for the OOM killer in `dmesg`. Give coordd "
 		"more memory if it was killed, and more processor time if it has hung. A backtrace "
 		"in the log is a bug: report it with the file of `coordctl debug`",
-		.see = "takeover.md#the-supervisor"},
+		.see = "internals/takeover.md#the-supervisor"},
 	{"wal.failed", "error",
 		"a write or a sync of the log has failed: text= says why. coordd stops, so that it "
 		"acknowledges nothing that may be lost",
 		"make room on the disk of --dir, but not below that directory, or repair the disk. "
 		"Then start coordd again",
-		.see = "operations/troubleshooting.md#the-disk-is-full"},
+		.see = "guide/troubleshoot.md#the-disk-is-full"},
 	{"wal.open", "warning",
 		"with torn_tail=1: the log ended with a half-written record, which was cut off. It "
 		"was never acknowledged",
@@ -544,6 +541,6 @@ const struct log_row log_rows[] = {
 	{"wal.space", "warning",
 		"the disk of --dir is full, and the log uses its reserve. The line disk.space "
 		"follows",
-		.remedy_of = "disk_full", .see = "operations/troubleshooting.md#the-disk-is-full"},
+		.remedy_of = "disk_full", .see = "guide/troubleshoot.md#the-disk-is-full"},
 	{NULL},
 };

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # store.sh - runs a cluster's private Redis server in DIR/redis, with the settings that
-# docs/operations/redis.md asks for. Sourced by mount-cluster.sh.
+# docs/reference/redis.md asks for. Sourced by mount-cluster.sh.
 # shellcheck disable=SC2154 # settings of mount-cluster.sh
 
 store_port() { say $((port - 1)); }

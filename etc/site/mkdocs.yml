@@ -25,58 +25,55 @@ plugins:
 # Paths are from the top of the source tree. A manual page has .md after its name. The decisions are in their own index.
 nav:
   - Overview: README.md
-  - Start:
-      - Tour: docs/tour.md
-      - Guarantees: docs/guarantees.md
-      - docs/limits.md
-      - Other systems: docs/comparison.md
-      - docs/benchmarks.md
-  - Use:
+  - Guide:
+      - docs/guide/README.md
+      - Tour: docs/guide/tour.md
       - docs/recipes.md
-      - Cron: docs/cron.md
-      - Languages: docs/languages.md
-      - Existing programs: docs/programs.md
-  - Operate:
-      - docs/operations/README.md
-      - docs/operations/install.md
-      - docs/operations/clients.md
-      - As a service: docs/operations/service.md
-      - docs/operations/containers.md
-      - docs/operations/kubernetes.md
-      - docs/operations/kubernetes-maintenance.md
-      - docs/operations/access.md
-      - Proxies: docs/operations/proxies.md
-      - docs/operations/members.md
-      - docs/operations/backup.md
-      - docs/operations/upgrade.md
-      - Redis: docs/operations/redis.md
-      - docs/operations/monitoring.md
-  - When something goes wrong:
-      - docs/operations/troubleshooting.md
-      - Index by message: docs/operations/problems.md
+      - Cron: docs/guide/cron.md
+      - docs/guide/install.md
+      - docs/guide/services.md
+      - docs/guide/access.md
+      - docs/guide/monitor.md
+      - docs/guide/maintain.md
+      - docs/guide/troubleshoot.md
   - Reference:
-      - docs/reference.md
+      - docs/reference/README.md
+      - docs/reference/contract.md
+      - docs/reference/limits.md
       - docs/coordfs.5.md
       - docs/coordctl.1.md
       - docs/coordd.8.md
       - docs/mount.coordfs.8.md
-      - docs/http-api.md
-      - docs/status.md
-      - docs/glossary.md
-  - Design:
-      - docs/architecture.md
-      - docs/takeover.md
-      - docs/guesses.md
+      - docs/reference/http-api.md
+      - Languages: docs/reference/languages.md
+      - Existing programs: docs/reference/programs.md
+      - docs/reference/guesses.md
+      - docs/reference/status.md
+      - docs/reference/problems.md
+      - docs/reference/clients.md
+      - docs/reference/backups.md
+      - docs/reference/compatibility.md
+      - Proxies: docs/reference/proxies.md
+      - Redis: docs/reference/redis.md
+      - docs/reference/containers.md
+      - docs/reference/kubernetes.md
+      - docs/reference/kubernetes-maintenance.md
+      - Other systems: docs/reference/comparison.md
+      - docs/reference/benchmarks.md
+      - docs/reference/glossary.md
+  - Internals:
+      - docs/internals/architecture.md
+      - docs/internals/takeover.md
       - The protocol: core/PROTOCOL.md
-      - docs/decisions/README.md
+      - docs/internals/decisions/README.md
   - Develop:
       - CONTRIBUTING.md
-      - docs/style.md
-      - docs/code-glossary.md
+      - docs/internals/style.md
+      - docs/internals/code-glossary.md
       - The map of the code: core/README.md
       - Tests: tests/README.md
       - Generated histories: tests/histories/README.md
-      - docs/measuring.md
-      - docs/dependencies.md
+      - docs/internals/measuring.md
+      - docs/internals/dependencies.md
   - CHANGELOG.md
   - SECURITY.md

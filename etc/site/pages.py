@@ -14,7 +14,7 @@ from pathlib import Path
 
 TOP = Path(__file__).resolve().parents[2]
 MANUAL_PAGES = sorted(TOP.glob("docs/*.[158]"))
-REFERENCE = TOP / "docs/reference.md"  # stands in for the manual pages where mdoc is not rendered
+REFERENCE = TOP / "docs/reference/README.md"  # stands in for the manual pages where mdoc is not rendered
 
 HEADING = re.compile(r"<h([1-6])[^>]*>(.*?)</h\1>", re.S)
 LINK = re.compile(r'\b(href|src)="([^":]*)"(?: title="([^"]*)")?')

@@ -96,7 +96,7 @@ class History:
     def judges(self, call, **excuses):
         """Does the present rule apply to the call? Counts it as judged or excused.
 
-        Each keyword is the number of a sentence of docs/guarantees.md, and says whether that sentence excuses the call.
+        Each keyword is the number of a sentence of the contract, and says whether that sentence excuses the call.
         """
         excuse = next((number for number, applies in excuses.items() if applies), None)
         if excuse is None or call.id not in self.excuses:

@@ -1,4 +1,4 @@
-"""Runs real clusters from seeds, records what each caller is told, and checks that against docs/guarantees.md.
+"""Runs real clusters from seeds, records what each caller is told, and checks that against docs/reference/contract.md.
 
 Without --seed and --minutes it runs the fixed seeds. A seed fixes the cluster, the kinds of call and the faults, but
 not their timing, so a failure may need a few runs to come again. The history and the logs of a failed run are kept.

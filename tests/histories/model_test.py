@@ -183,7 +183,7 @@ def each_excuse_is_a_sentence():
     for node in (node for node in nodes_in("model/*.py") if isinstance(node, ast.Call)):
         for name in (keyword.arg for keyword in node.keywords if keyword.arg):
             if getattr(node.func, "attr", None) == "judges" or name[0].isupper():
-                assert name in SENTENCES, f"the excuse {name} is no sentence of docs/guarantees.md"
+                assert name in SENTENCES, f"the excuse {name} is no sentence of docs/reference/contract.md"
 
 
 def the_rules_read_no_misspelt_field():

@@ -5,7 +5,7 @@
 # shellcheck disable=SC2154 # variables of cluster.sh
 
 cd "$SOURCE" || exit
-PAGES=(docs/operations/kubernetes{,-maintenance}.md)
+PAGES=(docs/reference/kubernetes{,-maintenance}.md)
 CHART=etc/kubernetes/chart
 IMAGE=registry.example.com/coordfs-node:1
 LIMIT=--timeout=$((120 * SLOW))s

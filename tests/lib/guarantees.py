@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""guarantees.py PAGE - checks that each sentence of docs/guarantees.md has a number, and a test that CI runs.
+"""guarantees.py PAGE - checks that each sentence of docs/reference/contract.md has a number, and a test that CI runs.
 
 A line of the page is empty, a heading, or one sentence that begins with its number, as **L3**. A test cites numbers in
 a comment on the line before its case, as "Checks L3, J5.", and a rule of the histories as @rule("L3", "J5").

@@ -25,7 +25,7 @@ SETTING = r"\[(?:Unit|Service|Timer|Path|Install)\]$|(?:Exec[A-Za-z]+|CRON_\w+)=
 UNIT_OR_CRONTAB = re.compile(rf"(?:^ *|(?<!\S)`|^\.Dl )(?:{SCHEDULE}[a-z/.]|{SETTING})", re.M)
 BIN_DIRS = {"the package": "/usr/bin", "the archive": "/usr/local/bin"}
 CRON_PATH = "/usr/bin:/bin"
-OF_ONE_INSTALLATION = {"install.md", "upgrade.md"}
+OF_ONE_INSTALLATION = {"install.md", "compatibility.md", "systems.md"}
 
 
 class Block(NamedTuple):

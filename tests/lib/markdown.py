@@ -6,7 +6,7 @@ import re
 import sys
 from pathlib import Path
 
-DECISIONS = Path(__file__).resolve().parents[2] / "docs" / "decisions" / "README.md"
+DECISIONS = Path(__file__).resolve().parents[2] / "docs" / "internals" / "decisions" / "README.md"
 
 
 def prose(page):
@@ -22,14 +22,14 @@ def anchors(page):
 def faults(page):
     if page.resolve() in set(DECISIONS.parent.iterdir()) - {DECISIONS}:
         if f"]({page.name})" not in DECISIONS.read_text():
-            yield "the index lacks this decision: add it to docs/decisions/README.md"
+            yield "the index lacks this decision: add it to docs/internals/decisions/README.md"
     for link in re.findall(r'\]\(([^):\s]+)(?: "[^"]*")?\)', prose(page)):
         path, _, anchor = link.partition("#")
         target = page.parent / path if path else page
         if not target.exists():
             yield f"the link {link} leads to no file"
         elif re.search(r"\.[158]$", path):
-            yield f"the link {link} leads to raw mdoc: link to docs/reference.md, as CONTRIBUTING.md describes"
+            yield f"the link {link} leads to raw mdoc: link to docs/reference/README.md, as CONTRIBUTING.md describes"
         elif anchor and anchor not in anchors(target):
             yield f"the link {link} leads to no heading"
 

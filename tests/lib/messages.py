@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""messages.py [--write] - checks the index by message, docs/operations/problems.md, or writes it.
+"""messages.py [--write] - checks the index by message, docs/reference/problems.md, or writes it.
 
 The page is made from the tables of problems, of the log's warnings and errors, and of its fatal lines. The check fails
 if the code logs a warning or error that the table lacks, if a table has a row that the code lacks, or if the page is
@@ -12,7 +12,7 @@ import sys
 from pathlib import Path
 
 SOURCE = Path(__file__).resolve().parents[2]
-PAGE = "docs/operations/problems.md"
+PAGE = "docs/reference/problems.md"
 PROBLEM_TABLE = "core/reports/problem_table.c"
 LOG_TABLE = "ctl/cluster/log_table.c"
 FATAL_TABLE = "ctl/cluster/fatal_table.c"
@@ -38,7 +38,7 @@ HEAD = f"""# Index by message
 This page has the cause and the remedy of each [problem](#problems-of-the-status) that the status reports, and of each
 [warning and error](#warnings-and-errors-of-the-log) in the log. It also explains why
 [coordd does not start](#coordd-does-not-start). `coordctl explain NAME` prints the same, and needs no node. If you have
-a symptom and no name, begin with [Troubleshooting](troubleshooting.md).
+a symptom and no name, begin with [Troubleshooting](../guide/troubleshoot.md).
 
 ## Problems of the status
 
@@ -97,7 +97,7 @@ def link(see):
     headings = re.findall(r"^#+ (.*)", (SOURCE / "docs" / path).read_text(), re.M)
     by_anchor = {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-"): heading for heading in headings}
     words = by_anchor.get(anchor, Path(path).stem.capitalize())
-    return f" See [{words}]({posixpath.relpath(see, 'operations')})."
+    return f" See [{words}]({posixpath.relpath(see, 'reference')})."
 
 
 def page_of(problems, events, fatals):

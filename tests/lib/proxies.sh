@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # proxies.sh - runs nginx and HAProxy before the nodes, for mount tests that have sourced cluster.sh.
 #
-# Each runs twice: with Debian's defaults and only the list of nodes, and as docs/operations/proxies.md says. They listen
+# Each runs twice: with Debian's defaults and only the list of nodes, and as docs/reference/proxies.md says. They listen
 # on the loopback address, and reach the nodes with TLS.
 # shellcheck disable=SC2154 # variables of cluster.sh
 
@@ -21,7 +21,7 @@ need_proxies() { # PROGRAM...
 
 # of_the_manual LANGUAGE PORT NODE...: prints the block of that language, with the addresses and the files of the test.
 of_the_manual() {
-	sed -n "/^\`\`\`$1\$/,/^\`\`\`\$/p" "$SOURCE/docs/operations/proxies.md" |
+	sed -n "/^\`\`\`$1\$/,/^\`\`\`\$/p" "$SOURCE/docs/reference/proxies.md" |
 		sed -e '/^```/d' -e "s|/etc/coordfs|$proxy_dir|" -e "s/:\?443 /127.0.0.1:$2 /" \
 			-e "s/n1:8081/$3/" -e "s/n2:8081/$4/" -e "s/n3:8081/$5/"
 }

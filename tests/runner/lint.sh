@@ -16,9 +16,9 @@ declare -A LINTERS=(
 	[calls]='1 /fs_internal\.h$'
 	[empty_checks]='1000 ^tests/.*\.sh$'
 	[message_types]='1000 \.proto$|_fields_test\.c$|/message_types\.py$'
-	[guarantees]='1 ^docs/guarantees\.md$'
-	[guesses]='1 ^docs/guesses\.md$'
-	[messages]='1 ^docs/operations/problems\.md$'
+	[guarantees]='1 ^docs/reference/contract\.md$'
+	[guesses]='1 ^docs/reference/guesses\.md$'
+	[messages]='1 ^docs/reference/problems\.md$'
 	[advice]='1 ^ctl/commands\.c$'
 	[mirrors]='1000 \.(sh|py|ya?ml|tpl|jq|build)$|Dockerfile|^\.ci/|^debian/rules$'
 	[old_releases]='1000 ^(README|CONTRIBUTING)\.md$|^(core|docs)/.*\.(md|[158])$'
@@ -110,8 +110,8 @@ lint_old_releases() {
 	local old rc=0
 
 	old=$(sed -n 's/^## //p' CHANGELOG.md | sed '/^Unreleased$/d' | sed '1d; s/\./\\./g' | paste -s -d '|')
-	grep -H -n -o -E --exclude=upgrade.md "(^|[^0-9.])($old)([^0-9.]|\.( |$)|$)" "$@" || rc=$?
-	[ "$rc" != 0 ] || echo "move what this says about an old release to docs/operations/upgrade.md"
+	grep -H -n -o -E --exclude=compatibility.md "(^|[^0-9.])($old)([^0-9.]|\.( |$)|$)" "$@" || rc=$?
+	[ "$rc" != 0 ] || echo "move what this says about an old release to docs/reference/compatibility.md"
 	[ "$rc" = 1 ]
 }
 

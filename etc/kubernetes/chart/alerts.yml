@@ -1,5 +1,5 @@
 # Alert rules for Prometheus, made from core/reports/problem_table.c. Scrape GET /metrics of all nodes in a job named
-# "coordfs": see docs/operations/monitoring.md. `coordctl status` says more about each alert.
+# "coordfs": see docs/guide/monitor.md. `coordctl status` says more about each alert.
 groups:
   - name: coordfs
     rules:
@@ -441,4 +441,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "no backup was ever saved"
-          description: "Next step: set up a nightly backup as in docs/operations/backup.md, or silence this alert."
+          description: "Next step: set up a nightly backup as in docs/reference/backups.md, or silence this alert."

@@ -1,6 +1,6 @@
 """Combines producers and workers from a language, a shell, a redirection, child processes and a way of ending.
 
-A producer copies the file $D/list to the queue $Q. A worker follows the rules of docs/guarantees.md: it appends each
+A producer copies the file $D/list to the queue $Q. A worker follows the rules of the contract: it appends each
 job that has succeeded to $D/done, and ends at the job b, with which it fails or succeeds.
 """
 

@@ -12,7 +12,7 @@ from rig.system import wait_until
 REST_S = 30
 # These describe the computer that runs the test, and are no result of a fault.
 SURROUNDINGS = {"no_exit_status", "no_descendants", "no_page_cache", "disk_filling"}
-# These last for longer than a run, as docs/operations/problems.md says.
+# These last for longer than a run, as docs/reference/problems.md says.
 LASTING = {"crashing", "client_gone"}
 
 

@@ -1,4 +1,4 @@
-"""The model of docs/guarantees.md: rules that every history must obey."""
+"""The model of docs/reference/contract.md: rules that every history must obey."""
 
 from model import (batches, bulk, causes, cluster, cron, ephemeral, failures, hangs, jobs, leases, locks, once,
                    programs, status, values, watcher)

@@ -1,6 +1,6 @@
 """A rule is a function that takes a history and yields what contradicts it.
 
-Its docstring states it, and it cites the sentences of docs/guarantees.md that it checks. It asks History.judges() about
+Its docstring states it, and it cites the sentences of the contract that it checks. It asks History.judges() about
 each call to which it applies, before it looks at the outcome.
 """
 
@@ -8,7 +8,7 @@ import re
 from collections import namedtuple
 from pathlib import Path
 
-PAGE = Path(__file__).resolve().parents[3] / "docs" / "guarantees.md"
+PAGE = Path(__file__).resolve().parents[3] / "docs" / "reference" / "contract.md"
 SENTENCES = dict(re.findall(r"\*\*(\w+)\*\* (.*)", PAGE.read_text()))
 RULES = []
 

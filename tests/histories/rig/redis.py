@@ -1,4 +1,4 @@
-"""A server of Redis, with the settings that docs/operations/redis.md asks for."""
+"""A server of Redis, with the settings that docs/reference/redis.md asks for."""
 
 import subprocess
 

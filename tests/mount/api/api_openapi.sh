@@ -278,7 +278,7 @@ the_alerts_are_of_these_metrics() {
 	need_promtool
 	promtool check rules alerts.yml
 	promtool test rules alerts_test.yml
-	sed -n '/^rule_files:/,/static_configs:/p' "$SOURCE/docs/operations/monitoring.md" >prometheus.yml
+	sed -n '/^rule_files:/,/static_configs:/p' "$SOURCE/docs/guide/monitor.md" >prometheus.yml
 	grep -x '    scheme: https' prometheus.yml
 	promtool check config --syntax-only prometheus.yml
 }

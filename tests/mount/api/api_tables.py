@@ -71,7 +71,7 @@ def check_openapi():
 
 
 def check_manual():
-    rows = re.findall(r"^\| `(?:POST|GET) [^|]*", (SOURCE / "docs/http-api.md").read_text(), re.M)
+    rows = re.findall(r"^\| `(?:POST|GET) [^|]*", (SOURCE / "docs/reference/http-api.md").read_text(), re.M)
     described = json.loads((SOURCE / "api/pages/openapi.json").read_text())["paths"]
     for path in set(re.findall(r"/[a-z/]*", " ".join(rows))) ^ (set(described) - {"/docs", "/openapi.json"}):
         yield f"{path} is only in one of http-api.md and openapi.json"

@@ -391,8 +391,8 @@ static void must(bool done, const char *path)
 }
 
 /* Write each value in several lengths, and let every node read each of them, so that the nodes know
- * that its size changes (see docs/decisions/0014). The history begins with the last of these
- * writes. */
+ * that its size changes (see docs/internals/decisions/0014). The history begins with the last of
+ * these writes. */
 static void prepare(struct client *clients, unsigned n, struct history *all)
 {
 	char text[VALUE_MAX + 1], path[512];

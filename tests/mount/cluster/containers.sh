@@ -310,7 +310,7 @@ where_fuse_is_for_everybody_the_daemon_need_not_be_root() {
 # manual NUMBER: prints that block of commands from the last section of the manual, with a directory of the test.
 manual() {
 	awk -v block="$1" '/^## The tree/ { on = 1 } on && /^```/ { n++; next } n == 2 * block - 1' \
-		"$SOURCE/docs/operations/containers.md" | sed "s|/run/coordfs|$work/run|g"
+		"$SOURCE/docs/reference/containers.md" | sed "s|/run/coordfs|$work/run|g"
 }
 
 # Prints the ids of the client and its stand-by. This engine has no default network.
@@ -381,7 +381,7 @@ podman_runs() {
 	ip link set lo up
 	eval "$(tail -n +2 "$work/podman.sh")" >"$work/said"
 	grep -x mine "$work/said"
-	eval "$(grep '^curl ' "$SOURCE/docs/operations/containers.md")" | jq -e .granted
+	eval "$(grep '^curl ' "$SOURCE/docs/reference/containers.md")" | jq -e .granted
 	for i in 1 2; do
 		podman exec "docker_client_$i" coordctl lock run -w $((30 * SLOW)) other true
 		expect_status 1 podman exec "docker_client_$i" flock -n /mnt/coord/locks/build true
@@ -405,7 +405,7 @@ the_commands_for_podman_work_as_printed() {
 	deps_install "${DEPS_PODMAN[@]}"
 	mkdir -p "$DOCKER_CONFIG"
 	echo '{}' >"$DOCKER_CONFIG/config.json" # podman demands it
-	awk '/^## podman/ { on = 1 } on && /^```/ { n++; next } n == 1' "$SOURCE/docs/operations/containers.md" >"$work/podman.sh"
+	awk '/^## podman/ { on = 1 } on && /^```/ { n++; next } n == 1' "$SOURCE/docs/reference/containers.md" >"$work/podman.sh"
 	if compiles; then
 		cd "$SOURCE"
 	else

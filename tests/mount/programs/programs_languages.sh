@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# programs_languages.sh - the programs of docs/languages.md work as printed.
+# programs_languages.sh - the programs of docs/reference/languages.md work as printed.
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
@@ -7,7 +7,7 @@
 cluster_up 3
 
 printed() { # LANGUAGE
-	awk -v fence="\`\`\`$1" '$0 == fence { on = 1; next } /^```/ { on = 0 } on' "$SOURCE/docs/languages.md"
+	awk -v fence="\`\`\`$1" '$0 == fence { on = 1; next } /^```/ { on = 0 } on' "$SOURCE/docs/reference/languages.md"
 }
 
 has_jobs() { [ "$(cat "$(queue 3 files@peek)")" = "$1" ]; } # LINES

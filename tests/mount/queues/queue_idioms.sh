@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # queue_idioms.sh - the first way to read lines that each language offers, against a job that fails, a kill, and a slow
-# exit handler. An idiom that docs/programs.md calls safe loses no job. One that it calls unsafe is reported if it does.
+# exit handler. An idiom that docs/reference/programs.md calls safe loses no job. One that it calls unsafe is reported if it does.
 #
 # Each worker gets the queue and a way to end. It prints each job that it has done, and meets its end in the job "stop".
 # shellcheck disable=SC2016 # the workers expand their variables
@@ -38,7 +38,7 @@ is_reported() { grep -q " WARN .*queue.reader_failed queue=\"$1\" .* copies=\"$1
 has_rest() { tail -n +3 jobs | cmp -s - "$(queue 1 "$1@peek")"; } # QUEUE
 
 # listed_as safe|unsafe IDIOM: does the row of the table that has the idiom say so?
-listed_as() { grep -F -- "\`$2\`" "$SOURCE/docs/programs.md" | grep -q "^|.*| $1[ :]"; }
+listed_as() { grep -F -- "\`$2\`" "$SOURCE/docs/reference/programs.md" | grep -q "^|.*| $1[ :]"; }
 
 # is_safe QUEUE IDIOM COMMAND...
 is_safe() {

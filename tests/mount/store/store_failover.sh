@@ -168,7 +168,7 @@ both_sides_of_a_connection_with_tls_prove_themselves() {
 
 PASSWORD=a-password-of-this-test
 
-acl_line() { grep '^user coord ' "$SOURCE/docs/operations/redis.md" | sed -n "$1s/PASSWORD/$PASSWORD/p"; } # NUMBER
+acl_line() { grep '^user coord ' "$SOURCE/docs/reference/redis.md" | sed -n "$1s/PASSWORD/$PASSWORD/p"; } # NUMBER
 
 the_users_in_the_manual_have_all_rights_that_are_needed() {
 	local -x COORDFS_SOCKET=$work/acl/http.sock

@@ -201,7 +201,7 @@ the_notices_of_the_manual_work() {
 	mkdir bin
 	printf '#!/bin/sh\n{ echo "$*"; cat; } >>%s/${0##*/}.got\n' "$PWD" | tee bin/mail bin/curl >bin/sendmail
 	chmod +x bin/*
-	mapfile -t lines < <(grep '^CRON_NOTIFY=' "$SOURCE/docs/cron.md")
+	mapfile -t lines < <(grep '^CRON_NOTIFY=' "$SOURCE/docs/guide/cron.md")
 	write crontab "${lines[0]}" '# name: a' "$NEVER echo 'no \"disk\"'; false" "${lines[1]}" '# name: b' "$NEVER echo 'no \"disk\"'; false" \
 		CRON_NOTIFY= MAILTO=ann@example.com '# name: silent' "$NEVER true" '# name: report' "$NEVER seq 5000"
 	PATH=$PWD/bin:$PATH serve 1

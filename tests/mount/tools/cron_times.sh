@@ -13,8 +13,8 @@ a_change_of_the_clocks_is_handled_as_by_cron() { "$SOURCE/tests/mount/tools/cron
 
 the_example_of_the_manual_prints_what_it_shows() {
 	local command
-	awk '/^```$/ && n { exit } n; /^```crontab jobs$/ { n = 1 }' "$SOURCE/docs/cron.md" >"$work/crontab"
-	awk '/^```$/ && n { exit } n; /^```console$/ { n = 1 }' "$SOURCE/docs/cron.md" >"$work/example"
+	awk '/^```$/ && n { exit } n; /^```crontab jobs$/ { n = 1 }' "$SOURCE/docs/guide/cron.md" >"$work/crontab"
+	awk '/^```$/ && n { exit } n; /^```console$/ { n = 1 }' "$SOURCE/docs/guide/cron.md" >"$work/example"
 	command=$(sed -n "1 { s/^\$ //; s|/etc/cron.coordfs/root|$work/crontab|; p }" "$work/example")
 	eval "$command" | diff <(tail -n +2 "$work/example") -
 }

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# failures.sh - goes through the failures in docs/limits.md: the status names each one that needs a person, and none that heals by
+# failures.sh - goes through the failures in docs/reference/limits.md: the status names each one that needs a person, and none that heals by
 # itself. filesystems.sh has the frozen disk. A node that waits for the name server is down for the others.
 
 # shellcheck source=tests/lib/cluster.sh

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# guarantees.sh - shows the limits of docs/guarantees.md that no other test meets. If coordfs overcomes one, its case
+# guarantees.sh - shows the limits of docs/reference/contract.md that no other test meets. If coordfs overcomes one, its case
 # fails, and the sentence can go.
 # shellcheck disable=SC2016 # the inner shells expand their variables
 
@@ -118,7 +118,7 @@ reading_on_finishes_a_failed_job() {
 replace() {
 	local rule
 
-	rule=$(sed -n 's/^- [^ ]* Replace a value with `\([^`]*\)`.*/\1/p' "$SOURCE/docs/guarantees.md")
+	rule=$(sed -n 's/^- [^ ]* Replace a value with `\([^`]*\)`.*/\1/p' "$SOURCE/docs/reference/contract.md")
 	[[ $rule = *generate* ]] || fail "the page has no such rule"
 	sh -c "generate() ($2); ${rule//NAME/$1}"
 }

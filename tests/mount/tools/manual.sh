@@ -145,7 +145,7 @@ three_machines_are_installed_and_make_a_cluster() {
 		if [ "$install" = archive ]; then
 			run "$i" install
 		else
-			run_said "$i" operations/install.md 'apt-get install ./FILE.deb' <<<y
+			run_said "$i" guide/install.md 'apt-get install ./FILE.deb' <<<y
 		fi
 	done
 	join=$(at 1 sh -c "$(block init | head -n 1)" | tail -n 1)
@@ -161,7 +161,7 @@ the_options_count_after_a_restart() {
 	for i in 1 2 3; do
 		save "$i" options /etc/coordfs/options
 		printf '%s\n' 'the-token-of-the-ci-jobs' | write "$i" /etc/coordfs/http-token 600
-		run_said "$i" operations/service.md 'systemctl restart coordd'
+		run_said "$i" guide/services.md 'systemctl restart coordd'
 		all_become_ready
 	done
 	at 1 jq -e 'all(.sessions[]; .ttl_ms == 10000)' /mnt/coord/status/sessions
@@ -216,7 +216,7 @@ one_server_runs_the_job_of_the_timer() {
 		stand_in "$i" send-report
 		save "$i" report.service
 		save "$i" report.timer
-		run_said "$i" operations/service.md 'systemctl enable --now report.timer'
+		run_said "$i" guide/services.md 'systemctl enable --now report.timer'
 	done
 	on_the_stroke Test 06:00 restart_in_zone report.timer
 	for i in 1 2 3; do
@@ -271,11 +271,11 @@ the_crontab_of_the_cluster_runs_and_tells_of_a_failure() {
 		stand_in "$i" curl 'cat >>/shared/webhook'
 		at "$i" mkdir /srv/backup
 		{ block mail && block jobs && block webhook && printf '%s\n' '# name: report' '@yearly send-report'; } | write "$i" /etc/cron.coordfs/root
-		run_said "$i" cron.md 'systemctl enable --now coordfs-cron@root'
+		run_said "$i" guide/cron.md 'systemctl enable --now coordfs-cron@root'
 	done
 	wait_until 20 has_crontab_job shop/report
-	run_said 1 cron.md 'coordctl cron run backup'
-	wait_until 20 eval 'run_said 2 cron.md "coordctl cron log backup" | grep " done$"'
+	run_said 1 guide/cron.md 'coordctl cron run backup'
+	wait_until 20 eval 'run_said 2 guide/cron.md "coordctl cron log backup" | grep " done$"'
 	at "$(sed -n '1s/^n\(.\) -Z 6 shop$/\1/p' "$shared/pg_dump")" sh -c 'zcat /srv/backup/shop-????-??-??.gz | grep -x dump'
 	at 1 coordctl cron run report
 	wait_until 20 jq -e -s '.[0] | .job == "shop/report" and .reason == "failed"' "$shared/webhook"
@@ -334,7 +334,7 @@ the_services_work() {
 	for i in 1 2 3; do
 		stand_in "$i" resize 'until [ -e "/shared/go-${1%%-*}" ]; do sleep 0.2; done'
 		save "$i" images.service
-		run_said "$i" operations/service.md 'systemctl enable --now images'
+		run_said "$i" guide/services.md 'systemctl enable --now images'
 		expect_equal continue "$(at "$i" systemctl show -P OOMPolicy images)" "OOMPolicy"
 
 		at "$i" cp /usr/bin/sleep /usr/local/bin/leader-sleep
@@ -517,7 +517,7 @@ the_mount_point_can_be_removed_with_coordfs() {
 	if [ "$install" = archive ]; then
 		at 3 systemctl disable --now coordd
 		wait_until 20 no_process_is_left 3
-		run_said 3 operations/install.md '/usr/local/lib/coordfs/install.sh --remove'
+		run_said 3 guide/install.md '/usr/local/lib/coordfs/install.sh --remove'
 	else
 		at 3 apt-get remove -y coordfs
 	fi

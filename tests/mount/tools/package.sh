@@ -32,7 +32,7 @@ lintian_finds_no_error() {
 	command -v lintian || skip "no lintian"
 	# This build is not stripped, for the sake of backtraces.
 	lintian --allow-root --fail-on error --suppress-tags unstripped-binary-or-object "$work"/coordfs_*.deb
-	dpkg-deb --contents "$work"/coordfs_*.deb | grep -c -e man8/mount.coordfs.8 -e docs/operations/install.md | grep -x 2
+	dpkg-deb --contents "$work"/coordfs_*.deb | grep -c -e man8/mount.coordfs.8 -e docs/guide/install.md | grep -x 2
 	dpkg-deb --contents "$work"/coordfs_*.deb |
 		grep -c -e bash-completion/completions/coord -e zsh/vendor-completions/_coordfs -e fish/vendor_completions.d/coord | grep -x 5
 }
@@ -153,7 +153,7 @@ a_learner_joins_and_leaves() {
 	expect_no_output "files that are left" on 4 find /etc/coordfs /var/lib/coordfs -type f ! -name coordd.log
 }
 
-# As "Replace a dead node" in docs/operations/members.md says.
+# As "Replace a dead node" in docs/guide/maintain.md says.
 a_lost_machine_is_replaced() {
 	need_machines
 	machine_down 3
@@ -228,7 +228,7 @@ one_command_changes_the_secret() {
 	done
 }
 
-# As "After a loss" in docs/operations/backup.md says. Machines 4 and 5 are clients.
+# As "After a loss" in docs/reference/backups.md says. Machines 4 and 5 are clients.
 the_last_survivor_begins_a_new_cluster() {
 	local i join
 	need_machines

@@ -39,7 +39,7 @@ export COORDFS_COORDD=$work/bin/coordd
 each_problem_appears_and_goes_in_a_test() {
 	local problem file problems
 	# shellcheck disable=SC2016 # the quotes of Markdown
-	problems=$(sed -n 's/^| `\([a-z_]*\)` |.*/\1/p' "$SOURCE/docs/operations/problems.md" | grep -v -x -e lock_table -e unknown)
+	problems=$(sed -n 's/^| `\([a-z_]*\)` |.*/\1/p' "$SOURCE/docs/reference/problems.md" | grep -v -x -e lock_table -e unknown)
 	for problem in $problems; do
 		file=$(grep -r -l -E "^\s*appears \S+ $problem " "$SOURCE/tests/mount") || fail "no test causes $problem"
 		xargs -d '\n' grep -l -E "^\s*goes \S+ $problem\$" <<<"$file" || fail "no test sees $problem go"

@@ -91,7 +91,7 @@ a_second_restore_in_kubernetes_deletes_nothing() {
 		helm() { echo "$*" >>calls; }
 		kubectl() { if [ "$3" = create ]; then mkdir "$5"; else echo "$*" >>calls; fi; }
 	END
-	awk -v RS='```(sh)?' '/coordctl restore -/' "$SOURCE/docs/operations/kubernetes-maintenance.md" >>restore
+	awk -v RS='```(sh)?' '/coordctl restore -/' "$SOURCE/docs/reference/kubernetes-maintenance.md" >>restore
 	bash restore
 	tail -n 1 calls | grep 'coordctl restore'
 	: >calls
@@ -108,7 +108,7 @@ prints_what_it_shows() { # PAGE
 		END { if (i < n) { print "not printed: " shown[i + 0]; exit 1 } }' "$work/shown" "$work/said"
 }
 
-the_tour_works_as_printed() { prints_what_it_shows docs/tour.md; }
+the_tour_works_as_printed() { prints_what_it_shows docs/guide/tour.md; }
 
 the_recipes_work_as_printed() { prints_what_it_shows docs/recipes.md; }
 
@@ -132,7 +132,7 @@ the_http_api_works_as_printed() {
 	mc up >"$work/up.log"
 	export COORDFS_SOCKET=$cluster/node1/http.sock PATH=$BUILD:$PATH
 	echo "a token for this test" >"$work/tour/token"
-	works_as_printed docs/http-api.md
+	works_as_printed docs/reference/http-api.md
 }
 
 run_cases the_readme_works_as_printed the_readme_installs_the_newest_of_several_releases the_tour_works_as_printed \

@@ -132,7 +132,7 @@ on_own_machine() {
 	expect_equal 0 "$rc" "exit status"
 }
 
-# With the unit, and with services as docs/operations/service.md has them, which here also depend on coordd.
+# With the unit, and with services as docs/guide/services.md has them, which here also depend on coordd.
 kills_of_coordd_end_no_service_and_no_lock() { on_own_machine kills.sh "$SOURCE" "$BUILD" $((5 * SLOW))s; }
 
 one_command_adds_a_second_cluster() {

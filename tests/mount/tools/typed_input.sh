@@ -113,7 +113,7 @@ a_refusal_says_what_is_wrong_in_the_words_of_coordctl() {
 
 # The page is made from the same tables by other code.
 explain_agrees_with_the_index_by_message() {
-	local page=$SOURCE/docs/operations/problems.md name
+	local page=$SOURCE/docs/reference/problems.md name
 	# shellcheck disable=SC2016 # the quotes of Markdown
 	sed -n 's/^| `\([a-z_.]*\)` |.*/\1/p' "$page" | diff - <(coordctl --complete explain '' | cut -f 2)
 	for name in disk_full disk.space raft.two_leaders raft.contradiction; do

@@ -104,7 +104,7 @@ static const char backup_rules[] =
 	"        annotations:\n"
 	"          summary: \"no backup was ever saved\"\n"
 	"          description: \"Next step: set up a nightly backup as in "
-	"docs/operations/backup.md, or silence this alert.\"\n";
+	"docs/reference/backups.md, or silence this alert.\"\n";
 
 static void the_alert_rules_are_made_from_the_table(void **state)
 {
@@ -113,7 +113,7 @@ static void the_alert_rules_are_made_from_the_table(void **state)
 
 	wire_buf_print(&b, "# Alert rules for Prometheus, made from core/reports/problem_table.c. "
 			   "Scrape GET /metrics of all nodes in a job named\n"
-			   "# \"coordfs\": see docs/operations/monitoring.md. `coordctl status` "
+			   "# \"coordfs\": see docs/guide/monitor.md. `coordctl status` "
 			   "says more about each alert.\n"
 			   "groups:\n"
 			   "  - name: coordfs\n"
@@ -168,7 +168,7 @@ static void each_problem_has_a_name_and_an_alert_of_its_own(void **state)
 
 static void the_manual_lists_the_problems(void **state)
 {
-	static const char manual[] = SOURCE_DIR "/docs/operations/problems.md";
+	static const char manual[] = SOURCE_DIR "/docs/reference/problems.md";
 
 	for (enum core_problem what = 0; what < PROBLEMS_; what++) {
 		const struct problem_row *row = problem_row(what);
@@ -182,7 +182,7 @@ static void the_manual_lists_the_problems(void **state)
 
 static void the_manual_lists_the_metrics(void **state)
 {
-	static const char manual[] = SOURCE_DIR "/docs/operations/monitoring.md";
+	static const char manual[] = SOURCE_DIR "/docs/guide/monitor.md";
 	CLEANUP(freep) char *text = read_file(manual);
 	const char *table = strstr(text, "| subject | metrics |");
 	const struct metric_declared *m;
