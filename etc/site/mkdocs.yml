@@ -47,6 +47,7 @@ nav:
       - docs/reference/http-api.md
       - Languages: docs/reference/languages.md
       - Existing programs: docs/reference/programs.md
+      - docs/reference/cron.md
       - docs/reference/guesses.md
       - docs/reference/status.md
       - docs/reference/problems.md

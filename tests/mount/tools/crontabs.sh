@@ -575,7 +575,7 @@ a_running_service_follows_the_zone_of_its_machine() {
 (
 	umask 077
 	echo team-0123456789abcdef >"$work/team"
-	echo "work $(<"$work/team") $(grep -o 'lock:locks/cron\.shop\.\|write:cache/once-per-cron\.shop/' "$SOURCE/docs/guide/cron.md" | xargs)" >"$work/tokens"
+	echo "work $(<"$work/team") $(grep -o 'lock:locks/cron\.shop\.\|write:cache/once-per-cron\.shop/' "$SOURCE/docs/reference/cron.md" | xargs)" >"$work/tokens"
 	echo all-0123456789abcdef >"$work/all"
 	echo "work $(<"$work/all") lock:locks/cron write:cache/once-per-cron" >>"$work/tokens"
 )

@@ -285,7 +285,7 @@ the_crontab_of_the_cluster_runs_and_tells_of_a_failure() {
 	done
 	touch "$shared/no-orders"
 	on_the_stroke Europe/Berlin 09:15 restart_cluster_cron
-	wait_until 90 grep -e '-s cron job shop/fetch-orders-.*: failed ops@example.com' "$shared/mail"
+	wait_until 90 grep -e '-s cron job shop/fetch-orders: failed ops@example.com' "$shared/mail"
 	rm "$shared/no-orders"
 }
 
