@@ -8,6 +8,7 @@
 
 #include "include/coordfs/core.h"
 #include "include/coordfs/ranges.h"
+#include "ctl/examples.h"
 #include "ctl/locks/period.h"
 #include "ctl/places.h"
 #include "ctl/queues/pool.h"
@@ -579,4 +580,5 @@ void commands_help(const char *name)
 			   ? "\nDefaults are in brackets. A TIME without a unit is seconds. See "
 			     "coordctl(1)."
 			   : "\nSee coordctl(1).");
+	examples_print(name);
 }

@@ -2,6 +2,7 @@ ctl_sources = files(
   'arguments.c',
   'commands.c',
   'ctl.c',
+  'examples.c',
   'json_fields.c',
   'main.c',
   'places.c',
