@@ -31,7 +31,7 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"which it waits. If they are well, report a bug with the file of `coordctl debug`",
 		.cause = "a request has waited for the cluster or Redis for 10 s (or half of "
 			 "`--timeo`, if that is less), and no other problem explains it",
-		.see = "guide/monitor.md#requests-that-hang"},
+		.see = "reference/health.md#requests-that-hang"},
 	[PROBLEM_MEMBER_DEAD] = {"member_dead", "node", "node", PROBLEM_CRITICAL, SEEN_BY_ALL,
 		"CoordfsMemberDead", "1m", "it is down or cut off, and has no session",
 		"start coordd there, or replace or remove the node",
@@ -42,13 +42,13 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"run `coordctl status` on the node that does not reach it",
 		.cause = "some node does not reach a member that has a session, or that was "
 			 "started with other `--peers`",
-		.see = "guide/troubleshoot.md#a-node-is-not-reached"},
+		.see = "reference/repairs.md#a-node-is-not-reached"},
 	[PROBLEM_MEMBER_FORWARDED] = {"member_forwarded", "node", "node", PROBLEM_WARNING,
 		SEEN_BY_ALL, "CoordfsMemberForwarded", "5m", "is reached only through a third node",
 		"open its port to all other nodes, or repair the network between them",
 		.cause = "two nodes have not reached each other for 3 seconds. A third one "
 			 "forwards their channel, so work goes on while that node runs",
-		.see = "guide/troubleshoot.md#a-node-is-not-reached"},
+		.see = "reference/repairs.md#a-node-is-not-reached"},
 	[PROBLEM_CATCHING_UP] = {"catching_up", "node", "node", PROBLEM_WARNING, SEEN_BY_ALL,
 		"CoordfsNodeBehind", "5m", "is catching up",
 		"wait. If there is no progress, check its disk and its link to the leader",
@@ -105,7 +105,7 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"disk",
 		.cause = "a node has found damage in its backlog or snapshot, and has not repaired "
 			 "it yet",
-		.see = "guide/troubleshoot.md#messages-are-damaged-or-lost"},
+		.see = "reference/repairs.md#messages-are-damaged-or-lost"},
 	[PROBLEM_STALLED] = {"stalled", "damage", "node", PROBLEM_CRITICAL, SEEN_BY_MACHINE,
 		"CoordfsStalled", "30s",
 		"the node applies nothing, as the log needs messages that are damaged on its disk",
@@ -113,13 +113,13 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"read them. If the files are gone for good, give the messages up with `coordctl "
 		"salvage`",
 		.cause = "damage has kept a node from applying the log for a second",
-		.see = "guide/troubleshoot.md#the-nodes-are-stalled"},
+		.see = "reference/repairs.md#the-nodes-are-stalled"},
 	[PROBLEM_MESSAGES_LOST] = {"messages_lost", "lost messages", "queue", PROBLEM_CRITICAL,
 		SEEN_BY_ALL, "CoordfsMessagesLost", "0s", "no node can read some of its messages",
 		"put the files of backlog/ back, or give the messages up with `coordctl queue skip "
 		"NAME`",
 		.cause = "no member can read some messages of a queue. Clients show only `damage`",
-		.see = "guide/troubleshoot.md#messages-are-damaged-or-lost"},
+		.see = "reference/repairs.md#messages-are-damaged-or-lost"},
 	[PROBLEM_BACKUP_FAILED] = {"backup_failed", "backup", "node", PROBLEM_WARNING,
 		SEEN_BY_MACHINE, "CoordfsBackupFailed", "0s", "the last backup has failed",
 		"remove the cause, and run `coordctl backup` on that node again",
@@ -170,7 +170,7 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"use Linux 6.15 or later, or remove the cause that `coordctl status` names. Until "
 		"then, use `coordctl queue run`, or begin workers with `exec < QUEUE`",
 		.cause = "the kernel hides the exit statuses of workers",
-		.see = "guide/install.md#the-kernel"},
+		.see = "reference/systems.md#the-kernel"},
 	[PROBLEM_NO_DESCENDANTS] = {"no_descendants", "kernel", "node", PROBLEM_CRITICAL,
 		SEEN_BY_MACHINE, "CoordfsNoDescendants", "0s",
 		"coordd cannot find the processes that have inherited a lock: when the lock is "
@@ -195,7 +195,7 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"remove the cause that `coordctl status` names, and restart coordd. Or accept "
 		"this with `-o nokcache`",
 		.cause = "Yama does not let coordd trace programs",
-		.see = "guide/install.md#security-policies"},
+		.see = "reference/systems.md#security-policies"},
 	[PROBLEM_NO_INOTIFY] = {"no_inotify", "kernel", "node", PROBLEM_NOTICE, SEEN_BY_MACHINE,
 		"CoordfsNoInotify", "0s", "inotify does not report all changes from other machines",
 		"remove the cause that `coordctl status` names: run coordd as root, and give "

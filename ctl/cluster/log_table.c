@@ -50,12 +50,12 @@ const struct log_row log_rows[] = {
 	{"backlog.damaged", "error",
 		"messages in a file of backlog/ cannot be read, or are damaged. The node repairs "
 		"them from the other nodes",
-		.remedy_of = "damage", .see = "guide/troubleshoot.md#messages-are-damaged-or-lost"},
+		.remedy_of = "damage", .see = "reference/repairs.md#messages-are-damaged-or-lost"},
 	{"backlog.lost", "error",
 		"every member has answered that it has no readable copy of some messages. Their "
 		"queue stops before them",
 		.remedy_of = "messages_lost",
-		.see = "guide/troubleshoot.md#messages-are-damaged-or-lost"},
+		.see = "reference/repairs.md#messages-are-damaged-or-lost"},
 	{"backlog.remove", "warning",
 		"a file of backlog/ that is no longer needed could not be removed. It only takes "
 		"room",
@@ -69,7 +69,7 @@ const struct log_row log_rows[] = {
 		"the nodes are given up",
 		"remove them from their queues with `coordctl queue skip NAME`, and push their "
 		"jobs again",
-		.see = "guide/troubleshoot.md#the-nodes-are-stalled"},
+		.see = "reference/repairs.md#the-nodes-are-stalled"},
 	{"backlog.skipped", "warning",
 		"`coordctl queue skip` has removed so many lost messages from a queue",
 		"push their jobs again if they are still needed"},
@@ -99,10 +99,10 @@ const struct log_row log_rows[] = {
 		"the cluster's clock has jumped by by_ms=, because it follows the wall clocks of "
 		"most voters, and these have changed",
 		"do nothing if their clocks were corrected. Otherwise run NTP on all voters",
-		.see = "guide/install.md#clocks"},
+		.see = "reference/systems.md#clocks"},
 	{"clock.wrong", "warning",
 		"the wall clock of the machine node= is more than 2 seconds off the cluster's time",
-		.remedy_of = "clock", .see = "guide/install.md#clocks"},
+		.remedy_of = "clock", .see = "reference/systems.md#clocks"},
 	{"command.refused", "error",
 		"the leader has dropped a command of the machine from=, because the command is "
 		"malformed, of an unknown format, or names another sender",
@@ -250,7 +250,7 @@ const struct log_row log_rows[] = {
 	{"kernel.lacks", "warning",
 		"the kernel or a security policy denies coordd something that it needs: text= says "
 		"what. The status has the problem no_exit_status or no_page_cache",
-		"follow advice= in the line", .see = "guide/install.md#security-policies"},
+		"follow advice= in the line", .see = "reference/systems.md#security-policies"},
 	{"lock.not_refreshed", "warning",
 		"a lock on a range, or one that is taken by a rename, was granted before the "
 		"values that its holder has open were up to date. The holder may copy or map old "
@@ -291,13 +291,13 @@ const struct log_row log_rows[] = {
 		"a second process, at addr=, has the directory of the node id=, as on a cloned "
 		"machine. It is refused",
 		"stop the copy, remove its directory, and let its machine join as a new node",
-		.see = "guide/maintain.md#never-use-a-copy-of-a-directory"},
+		.see = "reference/daemon.md#never-use-a-copy-of-a-directory"},
 	{"peer.down", "info", "the connection to that node has ended: see reason=",
 		"do nothing if the node was stopped or restarted. If it stays away, "
 		"`peer.not_reached` follows and says what to check"},
 	{"peer.not_reached", "warning",
 		"this node has not reached the member id= for 3 seconds: reason= says why",
-		"follow next= in the line", .see = "guide/troubleshoot.md#a-node-is-not-reached"},
+		"follow next= in the line", .see = "reference/repairs.md#a-node-is-not-reached"},
 	{"peer.other_list", "warning",
 		"the node id= was started with another list of nodes in --peers than this one",
 		"give all nodes the same --peers: start a new cluster again with empty "
@@ -319,7 +319,7 @@ const struct log_row log_rows[] = {
 	{"queue.exit_status_lost", "warning",
 		"coordd could not learn the exit status of a worker that had closed its queue. The "
 		"job counts as done, although it may have failed",
-		.remedy_of = "no_exit_status", .see = "guide/install.md#the-kernel"},
+		.remedy_of = "no_exit_status", .see = "reference/systems.md#the-kernel"},
 	{"queue.line_dropped", "warning",
 		"text after the last newline was not pushed, as it may be half a job: its writer "
 		"has failed or was killed, a write has failed, or the queue has the setting "
@@ -352,7 +352,7 @@ const struct log_row log_rows[] = {
 		"committed, or has got from the same leader. The node refuses it. A node has lost "
 		"synced data or runs from a copy of its directory, or coordd has a bug",
 		.remedy_of = "raft.two_leaders",
-		.see = "guide/maintain.md#never-use-a-copy-of-a-directory"},
+		.see = "reference/daemon.md#never-use-a-copy-of-a-directory"},
 	{"raft.forgot", "error",
 		"this node has lost entries that it had acknowledged, or its vote: its directory "
 		"is an older copy, or its disk has lost synced data. The node stops, and does not "
@@ -365,7 +365,7 @@ const struct log_row log_rows[] = {
 		"never sent. The leader ignores that. A node has lost synced data or runs from a "
 		"copy of its directory, or coordd has a bug",
 		.remedy_of = "raft.two_leaders",
-		.see = "guide/maintain.md#never-use-a-copy-of-a-directory"},
+		.see = "reference/daemon.md#never-use-a-copy-of-a-directory"},
 	{"raft.out_full", "warning",
 		"Raft had more messages to send at once than its buffer takes, and has dropped "
 		"one. Raft repeats what is needed",
@@ -387,7 +387,7 @@ const struct log_row log_rows[] = {
 		"keep the logs of all nodes, and run `coordctl backup`. Stop and replace any node "
 		"that was cloned, or was started from a snapshot of its disk. If there is none, "
 		"report a bug",
-		.see = "guide/maintain.md#never-use-a-copy-of-a-directory"},
+		.see = "reference/daemon.md#never-use-a-copy-of-a-directory"},
 	{"relay.crashed", "warning",
 		"the previous coordd has crashed or was killed, and this one takes over its mount. "
 		"The line session.relay has the result",
@@ -444,7 +444,7 @@ const struct log_row log_rows[] = {
 		"memory",
 		"check the disk of --dir, and keep the node running until the problem damage has "
 		"gone from `coordctl status`",
-		.see = "guide/troubleshoot.md#messages-are-damaged-or-lost"},
+		.see = "reference/repairs.md#messages-are-damaged-or-lost"},
 	{"snapshot.failed", "error",
 		"writing or installing a snapshot has failed, for another reason than a full disk. "
 		"coordd stops",
@@ -453,7 +453,7 @@ const struct log_row log_rows[] = {
 		"this node is stalled by damaged messages, and fetches a snapshot from a member "
 		"that is ahead",
 		"wait until the node has caught up. Then check its disk",
-		.see = "guide/troubleshoot.md#the-nodes-are-stalled"},
+		.see = "reference/repairs.md#the-nodes-are-stalled"},
 	{"snapshot.no_room", "error",
 		"a snapshot does not fit on the disk, so the log cannot be shortened, or the node "
 		"cannot catch up",

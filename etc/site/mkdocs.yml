@@ -25,13 +25,16 @@ plugins:
 # Paths are from the top of the source tree. A manual page has .md after its name. The decisions are in their own index.
 nav:
   - Overview: README.md
+  - Guarantees: docs/guarantees.md
   - Guide:
       - docs/guide/README.md
       - Tour: docs/guide/tour.md
-      - docs/recipes.md
-      - Cron: docs/guide/cron.md
       - docs/guide/install.md
+      - docs/guide/locks.md
+      - docs/guide/jobs.md
+      - docs/guide/values.md
       - docs/guide/services.md
+      - Cron: docs/guide/cron.md
       - docs/guide/access.md
       - docs/guide/monitor.md
       - docs/guide/maintain.md
@@ -51,6 +54,10 @@ nav:
       - docs/reference/guesses.md
       - docs/reference/status.md
       - docs/reference/problems.md
+      - docs/reference/health.md
+      - docs/reference/repairs.md
+      - docs/reference/systems.md
+      - docs/reference/daemon.md
       - docs/reference/clients.md
       - docs/reference/backups.md
       - docs/reference/compatibility.md
@@ -63,6 +70,7 @@ nav:
       - docs/reference/benchmarks.md
       - docs/reference/glossary.md
   - Internals:
+      - docs/internals/README.md
       - docs/internals/architecture.md
       - docs/internals/takeover.md
       - The protocol: core/PROTOCOL.md

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """manual.py - the blocks of the manual that users copy to a machine. A block's name follows its language: ```ini NAME.
 
-  show NAME         prints a block. "tour": all those of docs/recipes.md but the first, which starts a cluster
+  show NAME         prints a block. "tour": all those of the pages about locks, jobs and values
   names             prints the names of all units, crontabs and recipes
   check INSTALLED   looks for faults that need no systemd. INSTALLED lists the files that meson installs
 """
@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 SOURCE = Path(__file__).resolve().parents[2]
-RECIPES = SOURCE / "docs/recipes.md"
+RECIPES = [SOURCE / f"docs/guide/{name}.md" for name in ("locks", "jobs", "values")]
 TEST = SOURCE / "tests/mount/tools/manual.sh"
 PAGES = [SOURCE / "README.md", *sorted(SOURCE.glob("docs/**/*.md")), *sorted(SOURCE.glob("docs/*.[158]"))]
 
@@ -45,14 +45,14 @@ BLOCKS = [Block(page, m[1], m[2], textwrap.dedent(m[3])) for page in PAGES for m
 
 def show(name):
     if name == "tour":
-        return "".join([b.text for b in BLOCKS if b.page == RECIPES and b.name == name][1:])
+        return "".join(b.text for b in BLOCKS if b.page in RECIPES and b.name == name)
     [text] = [b.text for b in BLOCKS if b.name == name]
     return text
 
 
 def names():
     return {b.name or f"a block of {b.page.name}" for b in BLOCKS
-            if b.is_unit_or_crontab() or (b.page == RECIPES and b.language not in ("yaml", "console"))}
+            if b.is_unit_or_crontab() or (b.page in RECIPES and b.language not in ("yaml", "console"))}
 
 
 def block_faults(block):

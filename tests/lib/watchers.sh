@@ -11,10 +11,8 @@ change() {
 	esac
 }
 
-# recipe NAME: prints the block of docs/recipes.md that begins with ```LANGUAGE NAME.
-recipe() {
-	awk -v name="$1" '/^```/ { on = $2 == name; next } on { print; n++ } END { exit !n }' "$SOURCE/docs/recipes.md"
-}
+# recipe NAME [TREE]: prints the block of the manual that begins with ```LANGUAGE NAME, with TREE in the place of /mnt/coord.
+recipe() { python3 "$SOURCE/tests/lib/manual.py" show "$1" | sed "s|/mnt/coord|${2:-&}|g"; }
 
 # A command that runs its arguments in a new mount namespace, in which the directory $1 is bound at /mnt/coord. Other tests' mounts
 # are not kept alive there, and the command dies with the case.

@@ -441,4 +441,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "no backup was ever saved"
-          description: "Next step: set up a nightly backup as in docs/reference/backups.md, or silence this alert."
+          description: "Next step: set up a nightly backup as in docs/guide/maintain.md, or silence this alert."

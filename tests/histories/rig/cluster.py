@@ -63,7 +63,7 @@ class Cluster:
         self.start_clients()
 
     def restore(self, backup, first):
-        """Makes a new cluster of the dead machines, as docs/reference/backups.md says."""
+        """Makes a new cluster of the dead machines, as docs/guide/maintain.md says."""
         for m in self.machines:
             shutil.rmtree(m.data)
         self.private_file("secret", os.urandom(16).hex())

@@ -9,8 +9,6 @@ fi
 . "$(dirname "$0")/../../lib/cluster.sh"
 # shellcheck source=tests/lib/problems.sh
 . "$SOURCE/tests/lib/problems.sh"
-# shellcheck source=tests/lib/watchers.sh
-. "$SOURCE/tests/lib/watchers.sh"
 
 [ "$(id -u)" = 0 ] || skip_all "not root"
 cluster_up 3 --ttl $((20 * SLOW))s --worry-after 3s
@@ -189,21 +187,15 @@ a_mount_without_in_modify_reports_that() {
 	appears "$work/extra" no_inotify 'kernel: on .*no IN_MODIFY'
 }
 
-# inotifywait itself runs on without a watch.
-the_recipe_for_reloads_ends_with_the_mount() {
+a_watcher_hears_of_the_unmount_of_an_unused_tree() {
 	local -a as=()
-	local script
 	with_client
-	mkdir "$work/tree/cache/app"
-	recipe reload >"$work/reload.sh"
-	# shellcheck disable=SC2016 # the inner shell expands it
-	coord=$work/tree bash -c 'systemctl() { echo >>"$0.log"; }; . "$0"; kill $!' "$work/reload.sh" &
-	script=$!
-	wait_until 10 awk 'END { exit NR < 2 }' "$work/reload.sh.log" # the two lines with which inotifywait starts
+	inotifywait -m --format %e -e unmount "$work/tree/cache" >"$work/heard" 2>&1 &
+	wait_until 10 grep established "$work/heard"
 	trap case_cleanup EXIT
 	kill "$pid"
 	wait "$pid"
-	wait_until 10 is_gone "$script"
+	wait_until 10 grep UNMOUNT "$work/heard"
 }
 
 run_cases \
@@ -239,4 +231,4 @@ run_cases \
 	without_the_right_to_write_an_event_is_attrib \
 	events_come_without_openat2 \
 	a_mount_without_in_modify_reports_that \
-	the_recipe_for_reloads_ends_with_the_mount
+	a_watcher_hears_of_the_unmount_of_an_unused_tree

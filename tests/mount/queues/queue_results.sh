@@ -47,9 +47,9 @@ finish_job() {
 	wait "$worker"
 }
 
-# count NODE: runs the counter of the recipes, which prints the next number.
+# count NODE: runs the counter of the guide, which prints the next number.
 count() {
-	coord=$(mnt "$1") bash -e -c "$(sed -n '/^## A counter/,/^```$/p' "$SOURCE/docs/recipes.md" | sed '1,/^```sh/d; $d')"
+	bash -e -c "$(sed "1,/^\`\`\`sh counter/d; /^\`\`\`/,\$d; s|/mnt/coord|$(mnt "$1")|g" "$SOURCE/docs/guide/values.md")"
 }
 
 # --- results -------------------------------------------------------------------------------------------------------

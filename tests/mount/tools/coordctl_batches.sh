@@ -485,7 +485,7 @@ only_a_terminal_gets_more_columns_in_the_list() {
 
 # --- the recipe ----------------------------------------------------------------------------------------------------
 
-block() { sed "1,/^\`\`\`sh $1\$/d; /^\`\`\`/,\$d" "$SOURCE/docs/recipes.md"; } # NAME
+block() { sed "1,/^\`\`\`sh $1\$/d; /^\`\`\`/,\$d" "$SOURCE/docs/guide/jobs.md"; } # NAME
 
 # On a machine without ffmpeg, a script takes its place, which copies the file and reads its input as ffmpeg does.
 the_recipe_transcodes_a_directory() {

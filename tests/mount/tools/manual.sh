@@ -145,7 +145,7 @@ three_machines_are_installed_and_make_a_cluster() {
 		if [ "$install" = archive ]; then
 			run "$i" install
 		else
-			run_said "$i" guide/install.md 'apt-get install ./FILE.deb' <<<y
+			run_said "$i" reference/systems.md 'apt-get install ./FILE.deb' <<<y
 		fi
 	done
 	join=$(at 1 sh -c "$(block init | head -n 1)" | tail -n 1)
@@ -161,7 +161,7 @@ the_options_count_after_a_restart() {
 	for i in 1 2 3; do
 		save "$i" options /etc/coordfs/options
 		printf '%s\n' 'the-token-of-the-ci-jobs' | write "$i" /etc/coordfs/http-token 600
-		run_said "$i" guide/services.md 'systemctl restart coordd'
+		run_said "$i" guide/install.md 'systemctl restart coordd'
 		all_become_ready
 	done
 	at 1 jq -e 'all(.sessions[]; .ttl_ms == 10000)' /mnt/coord/status/sessions
@@ -216,7 +216,7 @@ one_server_runs_the_job_of_the_timer() {
 		stand_in "$i" send-report
 		save "$i" report.service
 		save "$i" report.timer
-		run_said "$i" guide/services.md 'systemctl enable --now report.timer'
+		run_said "$i" reference/programs.md 'systemctl enable --now report.timer'
 	done
 	on_the_stroke Test 06:00 restart_in_zone report.timer
 	for i in 1 2 3; do
@@ -458,7 +458,7 @@ all_reboot_one_at_a_time() {
 	for i in 1 2 3; do
 		save "$i" booted /usr/local/bin/booted
 		save "$i" booted.service
-		run_said "$i" recipes.md 'systemctl enable booted'
+		run_said "$i" guide/maintain.md 'systemctl enable booted'
 		printf '%s\n' '[Unit]' After=coordd.service Before=booted.service '[Service]' Type=oneshot RemainAfterExit=yes \
 			"ExecStart=sh -c 'echo up >>/shared/uptime'" "ExecStop=sh -c 'echo down >>/shared/uptime'" '[Install]' WantedBy=multi-user.target |
 			write "$i" /etc/systemd/system/uptime.service
@@ -517,7 +517,7 @@ the_mount_point_can_be_removed_with_coordfs() {
 	if [ "$install" = archive ]; then
 		at 3 systemctl disable --now coordd
 		wait_until 20 no_process_is_left 3
-		run_said 3 guide/install.md '/usr/local/lib/coordfs/install.sh --remove'
+		run_said 3 reference/systems.md '/usr/local/lib/coordfs/install.sh --remove'
 	else
 		at 3 apt-get remove -y coordfs
 	fi

@@ -4,6 +4,8 @@
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
+# shellcheck source=tests/lib/watchers.sh
+. "$SOURCE/tests/lib/watchers.sh"
 
 cluster=$work/tour/cluster # default directory of mount-cluster.sh
 need_fuse
@@ -17,9 +19,9 @@ export CURL_HOME=$work
 echo fail-with-body >"$work/.curlrc" # otherwise curl succeeds whatever the server answers
 
 # The first node's port for HTTP is another one here than the default.
-extract() { # PAGE
-	awk '/^```sh tour *$/ { on = 1; next } /^```/ { on = 0 } on' "$SOURCE/$1" |
-		sed -E "s/(127\.0\.0\.1|n1):8081/localhost:$((COORDFS_PORT + 980))/" >"$work/tour.sh"
+extract() { # PAGE [PATTERN OF THE BLOCKS' NAMES]
+	awk -v names="^(${2:-tour})\$" '/^```/ { on = $2 ~ names; next } on' "$SOURCE/$1" |
+		sed -E "s|/mnt/coord|cluster/mnt1|g; s/(127\.0\.0\.1|n1):8081/localhost:$((COORDFS_PORT + 980))/" >"$work/tour.sh"
 	[ -s "$work/tour.sh" ] || fail "no commands in $1"
 }
 
@@ -41,7 +43,7 @@ the_readme_works_as_printed() {
 }
 
 # The archives have only an install.sh that says its name; archive.sh tests the real one.
-the_readme_installs_the_newest_of_several_releases() {
+the_manual_installs_the_newest_of_several_releases() {
 	local name
 
 	mkdir "$work/releases"
@@ -51,7 +53,7 @@ the_readme_installs_the_newest_of_several_releases() {
 		tar -czf "$name.tar.gz" "$name"
 	done
 	rm -r "coordfs-0.10.0-linux-$(uname -m)"
-	expect_equal "coordfs-0.10.0-linux-$(uname -m)" "$(sed '1,/^```sh install/d; /^```/,$d' "$SOURCE/README.md" | sh -e)" "what is installed"
+	expect_equal "coordfs-0.10.0-linux-$(uname -m)" "$(recipe install | sh -e)" "what is installed"
 }
 
 # manual.sh runs them under systemd and cron.
@@ -99,33 +101,111 @@ a_second_restore_in_kubernetes_deletes_nothing() {
 	expect_no_output "the calls of the second run" cat calls
 }
 
-# These pages show only a part of the output, so other lines may come between those that begin with "#> ".
-prints_what_it_shows() { # PAGE
-	works_as_printed "$1" >"$work/said"
+# The tour shows only a part of the output, so other lines may come between those that begin with "#> ".
+has_printed_what_it_shows() { # PAGE
 	sed -n 's/^#> //p' "$work/tour.sh" >"$work/shown"
 	[ -s "$work/shown" ] || fail "$1 shows no output"
 	awk 'NR == FNR { shown[n++] = $0; next } i < n && $0 == shown[i + 0] { i++ }
 		END { if (i < n) { print "not printed: " shown[i + 0]; exit 1 } }' "$work/shown" "$work/said"
 }
 
-the_tour_works_as_printed() { prints_what_it_shows docs/guide/tour.md; }
+the_tour_works_as_printed() {
+	works_as_printed docs/guide/tour.md >"$work/said"
+	has_printed_what_it_shows tour.md
+}
 
-the_recipes_work_as_printed() { prints_what_it_shows docs/recipes.md; }
+# Prepares this shell as the end of the tour says.
+enter_demo() {
+	cd "$work/tour"
+	eval "$(recipe demo)" >"$work/up.log"
+}
 
-# Root runs the cluster, as on a server. Only the lines that start and stop it are left out.
-the_recipes_work_for_an_ordinary_user() {
-	[ "$(id -u)" = 0 ] || skip "needs root, to be another user"
+# guide_works PAGE NAMES: root runs the cluster, as on a server, and an ordinary user runs the blocks.
+guide_works() {
+	local -a user=()
+
+	enter_demo
+	extract "docs/guide/$1" "$2"
+	if [ "$(id -u)" = 0 ]; then
+		install -D "$BUILD/coordctl" "$work/bin/coordctl"
+		chmod a+x "$work" "$work/tour" "$cluster"
+		user=(setpriv --reuid 4711 --regid 4711 --clear-groups env "PATH=$work/bin:$PATH")
+	fi
+	timeout $((120 * SLOW)) "${user[@]}" bash -e -x "$work/tour.sh" >"$work/said"
+	sed -n 's/^#> //p' "$work/tour.sh" | diff - "$work/said"
+}
+
+the_page_of_locks_works_as_printed() { guide_works locks.md tour; }
+
+the_page_of_jobs_works_as_printed() { guide_works jobs.md 'tour|images-queue'; }
+
+the_page_of_values_works_as_printed() {
+	enter_demo
+	rm -rf cluster/mnt1/cache/app # the README's, which is root's
+	guide_works values.md 'tour|change|counter'
+	expect_equal 'limit = 200' "$(cat cluster/mnt2/cache/app/conf)" "the replaced value"
+}
+
+stand_in() { printf '#!/bin/sh\n%s\n' "$2" | install -D /dev/stdin "$work/stand-ins/$1"; } # PROGRAM CODE
+
+start_block() { # NODE NAME
+	node=$1 PATH=$work/stand-ins:$PATH COORDFS_SOCKET=$cluster/node$1/http.sock bash -c "exec $(recipe "$2")" &
+}
+
+the_next_leader_takes_over() {
+	local first
+
+	enter_demo
+	# shellcheck disable=SC2016 # the stand-in expands it
+	stand_in my-scheduler 'coordctl lock write "n$node:80" && exec sleep infinity'
+	start_block 1 leader
+	first=$!
+	wait_until 10 grep -x n1:80 cluster/mnt3/locks/leader
+	start_block 2 leader
+	wait_until 10 waiters_are 3 leader 1
+	kill "$first"
+	wait_until 10 grep -x n2:80 cluster/mnt3/locks/leader
+}
+
+watchers_follow() { # WORD
+	coordctl put app/conf "$1"
+	coordctl put "web/$1" "$1"
+	wait_until 30 grep -x "$1" loaded
+	wait_until 30 grep -x "$1" balanced
+}
+
+# While a process uses the old mount, inotify would not even report the unmount.
+the_watchers_outlast_a_stop_of_coordd() {
+	enter_demo
+	stand_in systemctl 'cat cluster/mnt3/cache/app/conf >loaded'
+	stand_in update-balancer 'ls cluster/mnt3/cache/web >balanced'
+	sleep infinity <cluster/mnt3/cache &
+	start_block 3 reload
+	start_block 3 discover
+	watchers_follow before
+	mc stop 3
+	mc start 3
+	watchers_follow after
+}
+
+the_page_of_troubles_works_as_printed() {
+	enter_demo
+	# shellcheck disable=SC2016 # the signs of sed
+	sed '1,/^\$ coordctl explain member_dead$/d; /^```/,$d' "$SOURCE/docs/guide/troubleshoot.md" | diff - <(coordctl explain member_dead)
+	echo fish.jpg >cluster/mnt1/queues/images
+	wc -l cluster/mnt1/queues/images@drain
+	extract docs/guide/troubleshoot.md put-back
+	bash -e "$work/tour.sh"
+	grep -x fish.jpg cluster/mnt2/queues/images@drain
+}
+
+the_check_for_scripts_notices_a_dead_server() {
 	mc down
-	rm -rf --one-file-system "$cluster" # with the names that root has made
-	mc up --clients 2 >"$work/up.log"
-	extract docs/recipes.md
-	sed -i '/mount-cluster\.sh/d' "$work/tour.sh"
-	install -d -o 4711 "$work/home"
-	install -D "$BUILD/coordctl" "$work/home/build/coordctl"
-	ln -s "$cluster" "$work/home/cluster"
-	chmod a+x "$work" "$work/tour" "$cluster"
-	cd "$work/home"
-	timeout $((120 * SLOW)) setpriv --reuid 4711 --regid 4711 --clear-groups bash -e -x "$work/tour.sh"
+	rm -rf --one-file-system "$cluster" # with the problems that other pages have left
+	enter_demo
+	wait_until 20 bash -c "$(recipe checks)"
+	mc kill 3
+	wait_until 20 eval "coordctl status && ! $(recipe checks)"
 }
 
 the_http_api_works_as_printed() {
@@ -135,7 +215,9 @@ the_http_api_works_as_printed() {
 	works_as_printed docs/reference/http-api.md
 }
 
-run_cases the_readme_works_as_printed the_readme_installs_the_newest_of_several_releases the_tour_works_as_printed \
-	the_recipes_work_as_printed the_recipes_work_for_an_ordinary_user the_http_api_works_as_printed \
+run_cases the_readme_works_as_printed the_manual_installs_the_newest_of_several_releases the_tour_works_as_printed \
+	the_page_of_locks_works_as_printed the_page_of_jobs_works_as_printed the_page_of_values_works_as_printed \
+	the_next_leader_takes_over the_watchers_outlast_a_stop_of_coordd the_page_of_troubles_works_as_printed \
+	the_check_for_scripts_notices_a_dead_server the_http_api_works_as_printed \
 	a_second_or_failed_restore_destroys_nothing a_second_restore_in_kubernetes_deletes_nothing \
 	units_crontabs_and_paths_suit_both_installations

@@ -159,18 +159,19 @@ the_recipe_reloads_a_service_on_all_machines() {
 	local node
 
 	in_new_dir
-	recipe change >change.sh
+	recipe change "$(mnt 1)" >change.sh
 	recipe reload >reload.sh
 	unit app.service '[Service]' 'ExecStart=/bin/sleep infinity' 'ExecReload=/bin/cp /mnt/coord/cache/app/conf /run/loaded'
-	unit app-reload.service Requires=app.service After=app.service '[Service]' Environment=coord=/mnt/coord "ExecStart=/bin/bash $PWD/reload.sh"
+	unit app-reload.service Requires=app.service After=app.service '[Service]' "ExecStart=/bin/bash $PWD/reload.sh"
 	mkdir "$(mnt 1)/cache/app"
 	echo 'limit = 1' >"$(mnt 1)/cache/app/conf"
 	for node in 2 c1; do
 		machine_up $node
+		on $node systemctl set-environment "PATH=$BUILD:$PATH" "COORDFS_SOCKET=$cluster/node$node/http.sock"
 		on $node systemctl start app-reload
 		wait_until 10 on $node grep -x 'limit = 1' /run/loaded
 	done
-	coord=$(mnt 1) bash -e change.sh
+	bash -e change.sh
 	for node in 2 c1; do
 		wait_until 10 on $node grep -x 'limit = 200' /run/loaded
 	done

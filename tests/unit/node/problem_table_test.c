@@ -104,7 +104,7 @@ static const char backup_rules[] =
 	"        annotations:\n"
 	"          summary: \"no backup was ever saved\"\n"
 	"          description: \"Next step: set up a nightly backup as in "
-	"docs/reference/backups.md, or silence this alert.\"\n";
+	"docs/guide/maintain.md, or silence this alert.\"\n";
 
 static void the_alert_rules_are_made_from_the_table(void **state)
 {
@@ -182,7 +182,7 @@ static void the_manual_lists_the_problems(void **state)
 
 static void the_manual_lists_the_metrics(void **state)
 {
-	static const char manual[] = SOURCE_DIR "/docs/guide/monitor.md";
+	static const char manual[] = SOURCE_DIR "/docs/reference/health.md";
 	CLEANUP(freep) char *text = read_file(manual);
 	const char *table = strstr(text, "| subject | metrics |");
 	const struct metric_declared *m;

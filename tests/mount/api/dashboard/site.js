@@ -34,7 +34,7 @@ async function read(browser) {
 	}
 	assert(wrong.length === 0, wrong.join('\n'));
 	await finds(dark, 'semaphore', 'At most three at once');
-	await finds(dark, 'mutex', 'A backup that is skipped');
+	await finds(dark, 'mutex', 'Locks');
 	await finds(dark, 'leader election', 'One leader');
 
 	const ofPages = await background(dark, 'body');
