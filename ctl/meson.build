@@ -82,6 +82,7 @@ ctl_sources = files(
   'run/caller.c',
   'run/cgroup.c',
   'run/descendants.c',
+  'run/ending.c',
   'run/hold.c',
   'run/keeper.c',
   'run/lease.c',

@@ -17,7 +17,7 @@
  *   KILLING ------------- no descendant is left ---------------------------+
  *
  * The deadlines are those of the lease and of the queue's timeout (hold.h), --max-time, the end of
- * --grace, and the death of coordctl.
+ * --grace, and the death of coordctl. ending.c turns them into signals.
  *
  * Always true:
  *   - output counts as whole only if its pipe has come to its end;
@@ -42,12 +42,11 @@
 
 #include "common/keeper_name.h"
 #include "ctl/ctl.h"
+#include "ctl/run/ending.h"
 #include "ctl/run/series.h"
 #include "ctl/run/signals.h"
 #include "ctl/run/witness.h"
 
-#define KILLED_AFTER_MS 2000u /* KILL_AFTER_MS if coordctl was killed: somebody is in a hurry */
-#define KILL_AGAIN_MS 50u     /* a process may have forked while the list was taken */
 /* A sender that signals all processes does so one by one. The keeper waits so long for the witness
  * to get the signal too, and believes a witness for so long. A slower sender has its signal
  * repeated; no promise about the hold depends on these times. */
@@ -59,14 +58,6 @@
 #define SERIES_MS 1000u /* for so long, a keeper takes further commands; arbitrary */
 #define DRAIN_MS 3000u  /* for the end of the output, after that of the command; arbitrary */
 
-enum state {
-	RUNNING,
-	STOPPING,
-	TERMINATING,
-	KILLING,
-	ENDED,
-};
-
 /* A signal that waits to be passed on. */
 struct arrival {
 	uint64_t due_ms; /* 0: none */
@@ -77,18 +68,16 @@ struct arrival {
 struct keeper {
 	struct keeper_setup *setup;
 	struct run_end *end; /* in the report */
-	enum state state;
+	struct ending ending;
 	pid_t command;  /* 0: it has ended */
 	bool childless; /* no descendant is left */
 	bool orphaned;  /* coordctl was killed */
-	bool got_term;  /* the descendants have got SIGTERM */
-	bool deaf_told; /* those that ignore the stop signal have */
+	bool deaf_told; /* descendants that ignore the stop signal have got SIGTERM */
 	int timer;
 	int output;        /* the pipe of the command's standard output; -1: none is read */
-	uint64_t brief_ms; /* these four are deadlines by ctl_now_ms(), or LEASE_NEVER */
+	uint64_t brief_ms; /* these three are deadlines by ctl_now_ms(), or LEASE_NEVER */
 	uint64_t max_time_ms;
 	uint64_t grace_ms;
-	uint64_t kill_ms;
 	struct witness witness;
 	struct arrival arrivals[NSIG];
 };
@@ -136,37 +125,8 @@ static void signal_outside_group(const struct keeper *k, int sig)
 		k, (struct descendants){.except_group = k->setup->report->command.proc_group}, sig);
 }
 
-/* --- transitions ----------------------------------------------------------------------- */
-
-/* The processes have got `sig`, which asks them to end. */
-static void stop(struct keeper *k, int sig)
+static void kill_all(struct keeper *k)
 {
-	k->got_term |= sig == SIGTERM;
-	if (k->state == RUNNING) {
-		k->state = STOPPING;
-		k->end->outcome = RUN_STOPPED;
-	}
-}
-
-static void terminate(struct keeper *k, enum run_outcome why, uint64_t kill_ms)
-{
-	if (k->state == RUNNING || (k->state == STOPPING && why == RUN_LOST)) {
-		k->end->outcome = why;
-	}
-	k->kill_ms = MIN(k->kill_ms, kill_ms);
-	if (k->state < TERMINATING) {
-		k->state = TERMINATING;
-	}
-	if (!k->got_term) {
-		k->got_term = true;
-		signal_all(k, SIGTERM);
-	}
-}
-
-static void kill_all(struct keeper *k, uint64_t now_ms)
-{
-	k->state = KILLING;
-	k->kill_ms = now_ms + KILL_AGAIN_MS;
 	cgroup_kill(&k->setup->cgroup);
 	signal_group(k, SIGKILL); /* before the time that it takes to read /proc */
 	signal_all(k, SIGKILL);
@@ -211,12 +171,13 @@ static void pass_on_stop(struct keeper *k, int sig, bool witnessed, bool direct)
 		if (!direct) {
 			signal_outside_group(k, sig);
 		}
-	} else if (k->state == RUNNING && spared) {
+	} else if (k->ending.state == RUNNING && spared) {
 		return; /* the command has finished its work meanwhile, or may do so */
 	} else {
 		signal_all(k, sig);
 	}
-	stop(k, sig);
+	ending_stopped(&k->ending, sig);
+	k->end->outcome = k->ending.outcome;
 }
 
 static void pass_on(struct keeper *k, int sig)
@@ -288,7 +249,7 @@ static void on_command(struct keeper *k, int status)
 	k->command = 0;
 	k->end->status = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
 	/* A shell reports the death of its child by the same status. */
-	if (k->end->status == 128 + SIGKILL && k->state == RUNNING &&
+	if (k->end->status == 128 + SIGKILL && k->ending.state == RUNNING &&
 		cgroup_met_oom(&k->setup->cgroup)) {
 		(void)snprintf(k->end->killer, sizeof k->end->killer, "the OOM killer");
 	} else if (WIFSIGNALED(status)) {
@@ -319,7 +280,7 @@ static void notice_keyboard(struct keeper *k)
 {
 	const int sig = k->end->status - 128;
 
-	if (k->state == RUNNING && k->setup->job.terminal.fd >= 0 &&
+	if (k->ending.state == RUNNING && k->setup->job.terminal.fd >= 0 &&
 		(sig == SIGINT || sig == SIGQUIT) && k->witness.seen_ms[sig] != 0) {
 		pass_on_stop(k, sig, true, false);
 	}
@@ -331,9 +292,9 @@ static void wind_up(struct keeper *k)
 	witness_dismiss(&k->witness);
 	notice_keyboard(k);
 	reap(k);
-	if (k->state == RUNNING || k->childless) {
-		k->state = ENDED;
-	} else if (k->state == STOPPING && !k->got_term && !k->deaf_told) {
+	if (k->ending.state == RUNNING || k->childless) {
+		k->ending.state = ENDED;
+	} else if (k->ending.state == STOPPING && !k->ending.got_term && !k->deaf_told) {
 		/* A shell starts background processes with SIGINT ignored, and nohup(1) with
 		 * SIGHUP: these would be waited for in vain. */
 		k->deaf_told = true;
@@ -351,31 +312,17 @@ static uint64_t enforce(struct keeper *k)
 	const struct lease_deadlines hold = k->setup->run->hold != NULL
 						    ? lease_deadlines(&k->setup->job.lease)
 						    : (struct lease_deadlines){never, never};
-	const uint64_t now_ms = ctl_now_ms();
-	const struct {
-		uint64_t at_ms;
-		enum run_outcome why;
-		uint64_t kill_ms;
-	} limits[] = {
-		{hold.timeout.term_ms, RUN_TIMEOUT, hold.timeout.kill_ms},
-		{hold.lease.term_ms, RUN_LOST, hold.lease.kill_ms},
-		{k->max_time_ms, RUN_MAX_TIME, now_ms + KILL_AFTER_MS},
-		{k->grace_ms, RUN_STOPPED, now_ms + KILL_AFTER_MS},
-		{k->orphaned ? 0 : LEASE_NEVER, RUN_KILLED, now_ms + KILLED_AFTER_MS},
-	};
-	uint64_t next_ms = LEASE_NEVER;
+	const struct ending_limits limits = {hold, k->max_time_ms, k->grace_ms, k->orphaned};
+	const struct ending_signals due = ending_step(&k->ending, &limits, ctl_now_ms());
 
-	for (size_t i = 0; i < ARRAY_SIZE(limits) && k->state < KILLING; i++) {
-		if (now_ms >= limits[i].at_ms) {
-			terminate(k, limits[i].why, limits[i].kill_ms);
-		} else {
-			next_ms = MIN(next_ms, limits[i].at_ms);
-		}
+	k->end->outcome = k->ending.outcome;
+	if (due.term) {
+		signal_all(k, SIGTERM);
 	}
-	if (now_ms >= k->kill_ms) {
-		kill_all(k, now_ms);
+	if (due.kill) {
+		kill_all(k);
 	}
-	return MIN(next_ms, k->kill_ms);
+	return due.next_ms;
 }
 
 /* The timer, unlike the timeout of poll(2), goes on while the machine sleeps. */
@@ -494,12 +441,12 @@ static void supervise(struct keeper *k)
 			wind_up(k);
 		}
 		read_output(k);
-		if (k->state == ENDED) {
+		if (k->ending.state == ENDED) {
 			return;
 		}
 		next_ms = MIN(next_ms, enforce(k));
 		dedicate(k);
-		if (k->command != 0 && k->state < KILLING && needs_witness(k)) {
+		if (k->command != 0 && k->ending.state < KILLING && needs_witness(k)) {
 			witness_start(&k->witness, k->command);
 		}
 		sleep_until(k, MIN(next_ms, k->brief_ms));
@@ -554,7 +501,7 @@ static bool keep(struct keeper_setup *setup, int timer)
 		.brief_ms = LEASE_NEVER,
 		.max_time_ms = LEASE_NEVER,
 		.grace_ms = LEASE_NEVER,
-		.kill_ms = LEASE_NEVER};
+		.ending.kill_ms = LEASE_NEVER};
 
 	start(&k);
 	supervise(&k);

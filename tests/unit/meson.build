@@ -129,6 +129,7 @@ unit_tests = [
   ['input/period', 'core', [], ['../../ctl/locks/period.c']],
   ['input/quantity', 'core'],
   ['input/redact', 'ctl'],
+  ['input/ending', 'ctl'],
   ['input/rights', 'core'],
   ['input/time', 'core'],
   ['io/chunk_files', 'io', snapshots_wrap + ['-Wl,--wrap=fdatasync']],
