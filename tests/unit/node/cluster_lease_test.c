@@ -392,6 +392,106 @@ static int teardown(void **state)
 	return 0;
 }
 
+/* --- an acquire that waits, beside another use of its lease --------------------------------- */
+
+enum disturbance {
+	CALM,
+	ELECTION,
+	CRASH, /* of the node that the other use has asked */
+	DISTURBANCES_,
+};
+
+struct meeting {
+	uint32_t waiter_ttl_ms;
+	enum use use;
+	uint32_t use_ttl_ms;
+	bool use_is_first;
+	enum disturbance disturbance;
+};
+
+static void use_beside_waiter(struct world *w, const struct meeting *m, uint32_t *ttl_ms)
+{
+	const struct core_lease_ref ref = ref_of("x", m->use_ttl_ms);
+	struct ask ask = {0};
+
+	if (m->use == USE_LOCK) {
+		notice(w, 3);
+		(void)core_lease_lock(core_at(w, 3), &ref,
+			&(struct core_lock_request){.name = {"b", 1}}, on_answer, &ask);
+		await(w, 3, &ask);
+		assert_answer(&ask, ST_OK);
+	} else {
+		assert_int_equal(perform(w, 3, m->use, &ref), ST_OK);
+	}
+	*ttl_ms = m->use == USE_RENEW ? ref.ttl_ms : MAX(*ttl_ms, ref.ttl_ms);
+}
+
+/* Waits until the log has a new bound for the lease, which the waiting request renews. */
+static void outwait_bound(struct world *w)
+{
+	const uint64_t began = w->now, bound_ms = state_leases(state_at(w, 2))->until_ms;
+
+	do {
+		assert_true(w->now - began < 100 * LEASE_MS);
+		pass(w, LEASE_MS / 4);
+		assert_int_equal(state_n_leases(state_at(w, 2)), 1);
+	} while (state_leases(state_at(w, 2))->until_ms == bound_ms);
+}
+
+static void check_meeting(struct world *w, const struct meeting *m)
+{
+	const struct core_lease_ref first = ref_of("x", LEASE_MS);
+	uint32_t ttl_ms = first.ttl_ms;
+	struct ask holder, waiter;
+
+	lock(w, 1, "a", 1, EX, &holder);
+	await(w, 1, &holder);
+	assert_int_equal(perform(w, 1, USE_TAKE, &first), ST_OK);
+	if (m->use_is_first) {
+		use_beside_waiter(w, m, &ttl_ms);
+	}
+	ask_lock(w, 2, ref_of("x", m->waiter_ttl_ms), true, 0, &waiter);
+	ttl_ms = MAX(ttl_ms, m->waiter_ttl_ms);
+	if (!m->use_is_first) {
+		use_beside_waiter(w, m, &ttl_ms);
+	}
+	if (m->disturbance == ELECTION) {
+		elect(w, 2);
+	} else if (m->disturbance == CRASH) {
+		crash(w, 3);
+	}
+	pass(w, 200);
+	outwait_bound(w);
+	assert_int_equal(waiter.answers, 0);
+	unlock(w, 1, "a", 1);
+	await(w, 2, &waiter);
+	assert_answer(&waiter, ST_OK);
+	assert_int_equal(state_leases(state_at(w, 2))->ttl_ms, ttl_ms);
+	pass(w, ttl_ms - 200);
+	assert_int_equal(state_n_leases(state_at(w, 2)), 1);
+	pass(w, 600);
+	assert_int_equal(state_n_leases(state_at(w, 2)), 0);
+}
+
+/* Checks L8. */
+static void a_waiting_acquire_leaves_the_ttl_to_each_other_use(void **state)
+{
+	static const uint32_t ttls_ms[] = {3 * LEASE_MS / 4, 2 * LEASE_MS, 0};
+	static const enum use uses[] = {USE_LOCK, USE_TAKE, USE_RENEW};
+
+	for (unsigned i = 0; i < 3 * 3 * 2 * 2 * DISTURBANCES_; i++) {
+		const struct meeting m = {.waiter_ttl_ms = ttls_ms[i % 3],
+			.use = uses[i / 3 % 3],
+			.use_ttl_ms = ttls_ms[i / 9 % 2],
+			.use_is_first = i / 18 % 2,
+			.disturbance = i / 36};
+
+		(void)setup(state);
+		check_meeting(*state, &m);
+		(void)teardown(state);
+	}
+}
+
 #define lease_test(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -407,6 +507,7 @@ int main(void)
 		lease_test(two_slots_that_come_free_together_go_to_two_leases),
 		lease_test(a_nack_goes_only_to_the_delivery_that_was_located),
 		cmocka_unit_test(a_lease_has_the_ttl_that_all_its_uses_rely_on),
+		cmocka_unit_test(a_waiting_acquire_leaves_the_ttl_to_each_other_use),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
