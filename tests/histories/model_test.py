@@ -95,7 +95,7 @@ WRONG = {
     "a_lock_is_lost_only_with_the_session": [lock(1, 2, 3, signalled=True), fault(2, 3, "restart")],
     "a_lock_that_is_renewed_stays": [lock(1, 2, 3, way="http", error="409 not_held")],
     "tokens_grow": [lock(1, 2, 3, token=7), lock(4, 5, 6, token=7)],
-    "waiters_are_served_in_order": [lock(1, 7, 8), lock(3, 5, 6)],
+    "waiters_are_served_in_order": [lock(1, 7, 8, pid=7), lock(1.1, 5, 6, behind=[7])],
     "a_lock_is_free_when_its_holder_has_gone": [lock(1, 2, 3), call("lock", 9, name="l")],
     "a_lease_keeps_its_locks": [lock(1, 2, 3, way="lease", promised=6), fault(3, 9), lock(4, 5, 6)],
     "a_repeated_acquire_keeps_its_token": [lock(1, 2, 3, way="lease", tokens=[8, 7])],

@@ -5,7 +5,7 @@ from collections import Counter, defaultdict
 
 import model.rules
 
-TIMES = {"requested", "granted", "confirmed", "unsignalled", "sent", "started", "succeeded", "registered", "alive",
+TIMES = {"granted", "confirmed", "unsignalled", "sent", "started", "succeeded", "registered", "alive",
          "promised", "lost_at", "released_at", "got", "acked_at", "refused_at", "exited_at", "renew_by"}
 HIDDEN = {"id", "op", "machine", "began", "ended", "settle", "repeat", "since", "mended",
           "absent_since", "at", "exits", "clock"}

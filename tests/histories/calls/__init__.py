@@ -9,6 +9,7 @@ from calls.once import PeriodicJob
 from calls.programs import Programs
 from calls.proxied import KeyedProducer, ProxiedWorker
 from calls.values import Values
+from calls.waiters import Waiter
 from calls.watcher import Changer, Watcher
 from calls.workers import Worker
 from calls.writes import LockedUpdates, OwnValues
@@ -16,7 +17,7 @@ from calls.writes import LockedUpdates, OwnValues
 WORKLOADS = {
     "values": [Values],
     "writes": [LockedUpdates, OwnValues],
-    "locks": [Locker],
+    "locks": [Locker, Waiter],
     "jobs": [Producer, Worker, Sender, PacedWorker],
     "programs": [Programs],
     "once": [PeriodicJob],

@@ -1,7 +1,6 @@
 """Takes locks in every way, as an ordinary user, whose rm cannot break the lock of another machine.
 
 A call "lock" lasts from the request to the release. It has these times:
-  requested    the file is open, and flock(2) begins; the open of a value may have waited for a machine that died
   granted      the grant has arrived
   confirmed    the start of the last call which showed that the lock was still held
   unsignalled  the last moment at which the holder had not got SIGTERM
@@ -93,10 +92,13 @@ class Locker(Caller):
             getattr(self, f"by_{self.lock.way}")()
         then()
 
+    def time_to_hold(self):
+        return self.random.uniform(0, self.random.choice([0.01, 0.01, 0.2] if self.is_quick else [0.2, 1, 2]))
+
     def hold(self, confirm, token=None, may_be_silent=True):
         """A silent holder makes no call until the end, so it notices its signal also while coordd hangs."""
         self.lock.update(granted=now(), silent=may_be_silent and self.chance(0.6))
-        end = now() + self.random.uniform(0, self.random.choice([0.01, 0.01, 0.2] if self.is_quick else [0.2, 1, 2]))
+        end = now() + self.time_to_hold()
         if self.spans_fault:
             end = self.run.schedule.fault_at + self.random.uniform(self.mix.ttl, 2 * self.mix.ttl + 1)
         while True:
@@ -160,7 +162,6 @@ class Locker(Caller):
             return
         file = self.files[-1]
         how = (fcntl.LOCK_SH if self.lock.shared else fcntl.LOCK_EX) | (0 if self.lock.waits else fcntl.LOCK_NB)
-        self.lock.requested = now()
         if self.is_granted(lambda: libc.flock(file, how)):
             if self.chance(0.3):
                 os.close(os.dup(file))  # only the last close releases the lock
@@ -202,7 +203,7 @@ class Locker(Caller):
         self.run.recorder.save(self.lock)  # the caller may be killed during that renewal
         first_ttl = self.random.choice([2, LEASE_S])
         self.lock.renew_by = now() + first_ttl
-        answer = self.http("/lock/acquire", lock_id=self.name, client_id=client, ttl=first_ttl,
+        answer = self.http("/lock/acquire", lock_id=self.name, client_id=client, ttl=first_ttl, message=self.lock.id,
                            timeout=WAIT_S * self.lock.waits, type="shared" if self.lock.shared else "exclusive")
         if answer["granted"]:
             self.hold(confirm, None if self.lock.shared else int(answer["token"]), self.lock.ttl > LEASE_S)
@@ -216,7 +217,8 @@ class Locker(Caller):
         lock.ttl = self.random.choice([LEASE_S, LEASE_S, 20])
         self.run.recorder.save(lock)  # the lease outlives a caller that is killed while it waits
         acquire = functools.partial(ask, "/lock/acquire", lock_id=self.name, ttl=lock.ttl, timeout=int(lock.waits),
-                                    keep_place=lock.waits, type="shared" if lock.shared else "exclusive")
+                                    keep_place=lock.waits, type="shared" if lock.shared else "exclusive",
+                                    message=lock.id)
 
         def confirm():
             promised = lock.promised

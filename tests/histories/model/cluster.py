@@ -57,7 +57,7 @@ def may_have_timed_out(h, call):
     return is_timeout and h.in_failover(call.began - AFTERMATH_S, call.end)
 
 
-@rule("C1", "C10", "C11", is_about_time=True)
+@rule("C1", "C10", "C11")
 def calls_fail_only_during_faults(h):
     """No call fails on a healthy machine, nor because of `coordctl restart`."""
     for call in (call for call in h.entries if call.since and call.ended):
@@ -73,7 +73,7 @@ def calls_fail_only_during_faults(h):
                 yield Finding(f"the restart of machine {machine} has failed: {said}", [fault], "restart")
 
 
-@rule("C5", is_about_time=True)
+@rule("C5")
 def a_session_survives_a_takeover(h):
     """A machine keeps its session through `coordctl restart`, a crash that is back in time, and faults of others."""
     injected = [fault for fault in h.faults if fault.kind != "lost_session"]

@@ -8,7 +8,6 @@ from history import DAEMON, FROZEN, KILLED, LOSES_LOCKS, PAUSED, SLOW
 from model.rules import Finding, rule
 
 RENEWED = ("http", "coordctl", "lease")
-REACHES_S = 1  # within this time, a request is in the wait queue
 FREE_S = 1.5  # within this time, all nodes know of a release
 
 
@@ -110,18 +109,16 @@ def tokens_grow(h):
             yield Finding(f"the token of {a.name} went from {a.token} to {b.token}", [a, b])
 
 
-@rule("L3", is_about_time=True)
+@rule("L3")
 def waiters_are_served_in_order(h):
-    """Waiting programs get the lock in the order in which they asked. A request has a second to reach the queue."""
-    for pair in (pair for pair in pairs(h) if {lock.way for lock in pair} <= {"flock", "view", "http", "lease"}):
+    """A request gets the lock after each one that it has seen in the wait queue."""
+    for pair in pairs(h):
         early, late = sorted(pair, key=lambda lock: lock.began)
-        asked = early.requested or early.began
-        if asked + REACHES_S < late.began < early.granted and late.confirmed and late.confirmed - late.granted > 0.005:
-            is_harmed = h.harmed(early.machine, asked, early.granted)
-            if h.judges(early, C11=is_harmed or early.remote and h.harmed_a_server(asked, early.granted),
-                        C10=h.after_lease(early.machine, asked, REACHES_S) > late.began):
+        if early.pid and {early.pid, early.id} & set(late.behind or ()):
+            span = early.began, early.granted
+            if h.judges(late, L3=h.harmed(early.machine, *span), C11=early.remote and h.harmed_a_server(*span)):
                 if late.granted < early.granted:
-                    yield Finding(f"a later request got {late.name} first", [early, late])
+                    yield Finding(f"a later request got {late.name} first", [early, late], early.way)
 
 
 def may_be_retried(lock):
