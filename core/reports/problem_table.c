@@ -325,7 +325,9 @@ static const struct problem_row rows[PROBLEMS_] = {
 	[PROBLEM_DEAD_LETTERS] = {"dead_letters", "dead letters", "queue", PROBLEM_WARNING,
 		SEEN_BY_ALL, "CoordfsDeadLetters", "0s", "messages have failed too often",
 		"see why with `coordctl queue dead NAME`, then requeue or remove them",
-		.cause = "`NAME@dead` has messages"},
+		.cause = "`NAME@dead` has messages. If jobs time out although their work is done, "
+			 "the worker may poll before it reads, as BusyBox does",
+		.see = "guide/jobs.md"},
 	[PROBLEM_PERIODIC_JOB] = {"periodic_job", "periodic job", "key", PROBLEM_WARNING,
 		SEEN_BY_ALL, "CoordfsPeriodicJob", "0s", "the job has failed, or is overdue",
 		"see its last run with `coordctl lock runs`, and run it again. If the job is "
@@ -355,7 +357,9 @@ static const struct problem_row rows[PROBLEMS_] = {
 		.see = "reference/limits.md#a-full-store"},
 	[PROBLEM_LONG_JOB] = {"long_job", "job", "queue", PROBLEM_NOTICE, SEEN_BY_ALL,
 		"CoordfsLongJob", "1h", "a worker has had a message for long",
-		"if the job hangs, end its worker, or give the queue a timeout",
+		"if the job hangs, end its worker, or give the queue a timeout. If the worker is "
+		"idle, it polls before it reads, as BusyBox does, and so never finishes its last "
+		"job: use `coordctl queue run`",
 		.cause = "a worker has had a message for `--worry-after`, without holding up all "
 			 "others"},
 	[PROBLEM_LOCK_WAIT] = {"lock_wait", "lock", "lock", PROBLEM_NOTICE, SEEN_BY_ALL,

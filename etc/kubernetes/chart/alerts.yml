@@ -399,7 +399,7 @@ groups:
         labels: {severity: info}
         annotations:
           summary: "queue {{ $labels.queue }}: a worker has had a message for long"
-          description: "Next step: if the job hangs, end its worker, or give the queue a timeout."
+          description: "Next step: if the job hangs, end its worker, or give the queue a timeout. If the worker is idle, it polls before it reads, as BusyBox does, and so never finishes its last job: use `coordctl queue run`."
       - alert: CoordfsLockWait
         expr: max without (instance, pod) (coordfs_problem{problem="lock_wait"})
         for: 1h

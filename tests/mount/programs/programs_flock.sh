@@ -26,16 +26,17 @@ repeat() { # TIMES COMMAND...
 	done
 }
 
-# adds_up NAME COMMAND...: runs add-one through this command, in which LOCK stands for the lock's file, and checks the
-# sum.
+# adds_up NAME COMMAND...: runs add-one through this command, in which LOCK stands for the lock's file, or VALUE for
+# a file in cache/, and checks the sum.
 adds_up() {
 	local name=$1 node
-	local -a pids=()
+	local -a pids=() words
 	shift
 
 	echo 0 >"$work/number"
 	for node in 1 2 3; do
-		repeat $ROUNDS timeout $((30 * SLOW)) "${@/#LOCK/$(lock "$node" "$name")}" \
+		words=("${@/#VALUE/$(value "$node" "$name")}")
+		repeat $ROUNDS timeout $((30 * SLOW)) "${words[@]/#LOCK/$(lock "$node" "$name")}" \
 			"$work/add-one" "$work/number" &
 		pids+=($!)
 	done
@@ -67,6 +68,12 @@ perl_counts() {
 }
 
 filelock_counts() { python_counts filelock; }
+
+# The manual sends it there, because version 4 creates its file with O_EXCL before it locks.
+filelock_counts_in_cache() {
+	(set -C && : >"$(value 1 filelock)") # all that is left of a program that was killed in between
+	adds_up filelock /usr/bin/python3 "$SOURCE/tests/mount/programs/programs.py" filelock run VALUE
+}
 
 portalocker_counts() { python_counts portalocker; }
 
@@ -144,6 +151,7 @@ run_cases \
 	with_lock_ex_of_chiark_utils_counts \
 	perl_counts \
 	filelock_counts \
+	filelock_counts_in_cache \
 	portalocker_counts \
 	the_second_goes_away_and_says_so \
 	filelock_gives_up_in_time_and_survives_a_killed_holder \

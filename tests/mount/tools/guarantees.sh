@@ -193,6 +193,38 @@ a_job_on_standard_input_can_end_its_command() {
 	test -e q3
 }
 
+# Checks J33.
+the_stop_of_a_worker_that_reads_the_file_counts() {
+	in_new_dir
+	ctl_on 1 queue set --max-deliveries 1 ended
+	echo job >"$(queue 1 ended)"
+	sh -c 'exec <"$0"; read -r job; touch begun; exec sleep infinity' "$(queue 2 ended)" &
+	wait_until 10 test -e begun
+	kill $!
+	wait_until 10 ctl_on 1 queue dead ended
+}
+
+# Checks J34.
+a_worker_that_polls_does_not_finish_its_last_job() {
+	command -v busybox || skip "no busybox"
+	in_new_dir
+	echo last >"$(queue 1 polled)"
+	busybox sh -c 'exec <"$0"; while read -r job; do : >"$job"; done' "$(queue 2 polled)" &
+	wait_until 10 test -e last
+	expect_status 124 ctl_on 1 queue wait -w 1 polled
+	echo next >"$(queue 1 polled)"
+	wait_until 10 has_jobs polled next
+	ctl_on 1 explain long_job | grep BusyBox
+}
+
+# Checks V27.
+version_0_is_any_on_the_mount_and_none_over_http() {
+	ctl_on 1 put --if-version 0 zero one
+	expect_status 3 ctl_on 1 put --if-version 0 zero two
+	python3 -c 'import os; os.setxattr(1, "user.coordfs.if_version", b"0"); os.write(1, b"new")' 1<>"$(value 2 zero)"
+	expect_equal new "$(ctl_on 1 get zero)" "the value"
+}
+
 # Checks J30.
 a_worker_ends_with_0_when_its_node_stops() {
 	local worker
@@ -210,4 +242,6 @@ run_cases a_lock_on_a_directory_excludes_only_its_machine a_holder_that_ignores_
 	a_process_without_the_descriptor_gets_no_signal an_unseen_program_gets_no_signal_and_loses_its_job \
 	a_file_that_is_moved_onto_a_queue_replaces_its_jobs half_a_line_from_behind_a_pipe_is_a_job reading_on_finishes_a_failed_job \
 	only_mv_hides_a_part_of_a_value two_writers_that_follow_the_rule_publish_whole_values a_lock_on_a_value_does_not_survive_mv \
-	an_ephemeral_value_stays_while_its_program_hangs a_job_on_standard_input_can_end_its_command a_worker_ends_with_0_when_its_node_stops
+	an_ephemeral_value_stays_while_its_program_hangs a_job_on_standard_input_can_end_its_command \
+	the_stop_of_a_worker_that_reads_the_file_counts a_worker_that_polls_does_not_finish_its_last_job \
+	version_0_is_any_on_the_mount_and_none_over_http a_worker_ends_with_0_when_its_node_stops
