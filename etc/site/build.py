@@ -30,8 +30,13 @@ def sources() -> list[Path]:
     return sorted({*pages.TOP.glob("docs/**/*.md"), *pages.MANUAL_PAGES, *others})
 
 
+def needs_navigation(source: Path) -> bool:
+    """Decisions have their own index. A page "Moved" only serves the links that released programs print."""
+    return source.parent.name != "decisions" and not source.read_text().startswith("# Moved\n")
+
+
 def unlisted_pages() -> list[str]:
-    names = {pages.staged_name(source) for source in sources() if source.parent.name != "decisions"}
+    names = {pages.staged_name(source) for source in sources() if needs_navigation(source)}
     return [f"{name}: add this page to the navigation in etc/site/mkdocs.yml" for name in sorted(names - navigation())]
 
 
