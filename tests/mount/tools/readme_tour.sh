@@ -179,7 +179,7 @@ the_watchers_outlast_a_stop_of_coordd() {
 	enter_demo
 	stand_in systemctl 'cat cluster/mnt3/cache/app/conf >loaded'
 	stand_in update-balancer 'ls cluster/mnt3/cache/web >balanced'
-	sleep infinity <cluster/mnt3/cache &
+	env -C cluster/mnt3/cache sleep infinity &
 	start_block 3 reload
 	start_block 3 discover
 	watchers_follow before
