@@ -169,6 +169,15 @@ a_proxy_without_nodes_is_named() {
 	wait "${process[reader]}"
 }
 
+# After a quick rolling restart, nginx counts all servers as failed. Here they are ports on which node 1 does not listen.
+nginx_of_the_manual_never_gives_up_all_servers() {
+	nginx-manual 8011 "$NET".1:808{2,3,4} | sed '/ssl_/d; s/ ssl;/;/' >"$work/failed.own"
+	(set +x && run_nginx "$work/failed" <"$work/failed.own" 2>"$work/said") &
+	wait_until 20 "${BESIDE_PROXIES[@]}" curl -s -m 20 http://127.0.0.1:8011/coordfs/first
+	"${BESIDE_PROXIES[@]}" curl -s -m 20 http://127.0.0.1:8011/coordfs/second
+	grep "upstream: \"https://$NET.1:808./second" "$work/said"
+}
+
 need_proxies nginx haproxy
 (umask 077 && echo "$TOKEN" >"$work/http-token")
 net_cluster_up --ttl $((2000 + 250 * SLOW))ms --timeo $((3 + SLOW / 2))s --http 0.0.0.0:8081 --http-token "$work/http-token"
@@ -177,5 +186,6 @@ ip -n "$(host 0)" link set lo up
 run_cases \
 	a_node_that_is_cut_off_answers_no_read \
 	a_proxy_without_nodes_is_named \
+	nginx_of_the_manual_never_gives_up_all_servers \
 	locks_jobs_and_pushes_outlast_each_fault \
 	the_nodes_stop_cleanly
