@@ -5,6 +5,7 @@ common_sources = files(
   'fds.c',
   'guesses.c',
   'libcurl.c',
+  'lookup.c',
   'proc_stat.c',
   'roles.c',
   'routes.c',

@@ -1,28 +1,24 @@
 /*
  * resolver.c - looks up the host names of nodes: see resolver.h.
- *
- * The threads are not those of libuv, because the end of the process would wait for these.
  */
 #include "daemon/net/channel/resolver.h"
 
 #include <arpa/inet.h>
 #include <inttypes.h>
-#include <netdb.h>
 #include <pthread.h>
-#include <signal.h>
 #include <stdio.h>
 #include <uv.h>
 
-#include "common/crash_log.h"
 #include "common/files.h"
 #include "common/format.h"
+#include "common/lookup.h"
 #include "include/coordfs/util.h"
 #include "daemon/disk/identity.h"
 #include "daemon/net/listen.h"
 
 /* "HOST:PORT ADDRESS ADDRESS". Empty: no address is known. */
 struct resolved {
-	char text[1024]; /* arbitrary; further addresses are left out */
+	char text[RAFT_ADDR_MAX + LOOKUP_TEXT_BYTES];
 };
 
 struct resolver {
@@ -93,39 +89,17 @@ void resolver_unref(struct resolver *r)
 	}
 }
 
-static void print(const char *addr, const struct addrinfo *list, struct resolved *ret_found)
+/* lookup_fn. Only other addresses replace the known ones. */
+static void on_found(void *arg, const char *addresses)
 {
-	char *at = stpcpy(ret_found->text, addr);
-	char ip[INET6_ADDRSTRLEN];
-
-	for (; list != NULL && at + sizeof ip + 3 < ret_found->text + sizeof ret_found->text;
-		list = list->ai_next) {
-		if (getnameinfo(list->ai_addr, list->ai_addrlen, ip, sizeof ip, NULL, 0,
-			    NI_NUMERICHOST) == 0) {
-			at += sprintf(at, " %s", ip);
-		}
-	}
-}
-
-/* Only other addresses replace the known ones. EAI_NONAME is no answer: glibc also returns it for a
- * dead name server, if nsswitch.conf has a source after `dns`. */
-static void *look_up(void *arg)
-{
-	CLEANUP(crash_log_leave_thread) struct crash_stack stack;
 	struct resolver *r = arg;
-	struct addrinfo *list = NULL;
-	struct resolved found = {""};
-	int rc = getaddrinfo(r->host, NULL, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &list);
+	struct resolved found;
 	char err[512];
 	bool changed;
 
-	crash_log_enter_thread(&stack);
-	if (rc == 0) {
-		print(r->addr, list, &found);
-		freeaddrinfo(list);
-	}
+	(void)snprintf(found.text, sizeof found.text, "%s%s", r->addr, addresses);
 	(void)pthread_mutex_lock(&r->mutex); /* these cannot fail */
-	changed = rc == 0 && strcmp(found.text, r->known.text) != 0;
+	changed = addresses[0] != '\0' && strcmp(found.text, r->known.text) != 0;
 	if (changed) {
 		r->known = found;
 	}
@@ -136,26 +110,17 @@ static void *look_up(void *arg)
 	}
 	__atomic_store_n(&r->pending, false, __ATOMIC_RELEASE);
 	resolver_unref(r);
-	return NULL;
 }
 
 void resolver_start(struct resolver *r)
 {
-	sigset_t all, before;
-	pthread_t thread;
-
 	if (r->numeric || __atomic_exchange_n(&r->pending, true, __ATOMIC_ACQ_REL)) {
 		return;
 	}
-	(void)sigfillset(&all); /* these cannot fail */
-	(void)pthread_sigmask(SIG_SETMASK, &all, &before);
-	if (pthread_create(&thread, NULL, look_up, resolver_ref(r)) == 0) {
-		(void)pthread_detach(thread);
-	} else { /* the next attempt to connect tries again */
+	if (!lookup_start(r->host, on_found, resolver_ref(r))) { /* the next connect tries again */
 		r->pending = false;
 		(void)__atomic_sub_fetch(&r->refs, 1, __ATOMIC_RELAXED);
 	}
-	(void)pthread_sigmask(SIG_SETMASK, &before, NULL);
 }
 
 bool resolver_is_busy(struct resolver *r)
