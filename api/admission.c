@@ -6,8 +6,10 @@
  * localhost (a site could point its own name here), or if its Origin is another host.
  */
 #include <arpa/inet.h>
+#include <inttypes.h>
 #include <microhttpd.h>
 
+#include "common/format.h"
 #include "api/internal.h"
 
 /* HEAD works like GET: libmicrohttpd omits the body. */
@@ -97,6 +99,9 @@ bool api_refuses_header(void *ctx, struct http_request *r)
 	const struct route *route = api_route(r);
 	struct api_user user;
 
+	if (route != NULL && route->role != ROLE_NONE) { /* a proxy hides whose answer it is */
+		http_answer_header(r, "Coordfs-Node", FORMAT(24, "%" PRIu64, api_health(ctx).node));
+	}
 	if (!is_admitted(ctx, r, route)) {
 		return true;
 	}

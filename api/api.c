@@ -1,9 +1,6 @@
 /*
  * api.c - passes each request to the handler that common/routes.def names for its path.
  */
-#include <inttypes.h>
-
-#include "common/format.h"
 #include "api/debug.h"
 #include "api/internal.h"
 #include "api/leases/leases.h"
@@ -29,8 +26,6 @@ static void on_request(void *ctx, struct http_request *r)
 	}
 	if (route->role == ROLE_NONE) {
 		http_distrust(r);
-	} else if (strcmp(route->method, "GET") == 0) { /* a proxy hides whose report it is */
-		http_answer_header(r, "Coordfs-Node", FORMAT(24, "%" PRIu64, api_health(a).node));
 	}
 	if (route_fields_of(http_path(r)) == NULL) {
 		answer(a, r, NULL);

@@ -5,7 +5,6 @@
 #ifndef COORDFS_COMMON_TRANSPORT_H
 #define COORDFS_COMMON_TRANSPORT_H
 
-#include <netinet/in.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -29,21 +28,23 @@ struct transfer {
 	/* Only for a URL: sets further options of libcurl's handle. May be NULL. */
 	void (*prepare)(struct transfer *t, void *easy);
 	void *arg;
-	/* Only for a URL: the IP address to connect to; "": look the host up. An answer sets it. */
-	char address[INET6_ADDRSTRLEN];
+	/* These three are only for a URL. */
+	const char *address; /* the IP address to connect to; NULL: libcurl finds one */
+	uint64_t connect_ms; /* the limit for a new connection, with TLS; 0: none of its own */
+	bool closes;         /* the connection is not kept */
 
 	unsigned status;     /* of the answer, set before on_data(); 0: none has come */
 	uint64_t sent_bytes; /* of the body, so far. Only for a URL */
-	unsigned n_skipped;  /* silent addresses before the present one. Only for a URL */
 	bool unsent;         /* the node cannot have got the request */
 	bool repeated;       /* a connection broke, so the node may have got the request twice */
-	bool in_lookup;      /* it has ended before the host had an address. Only for a URL */
+	uint64_t trip_ms;    /* that TCP has needed to connect; 0: it has not. Only for a URL */
+	uint64_t setup_ms;   /* the same with TLS: the request was sent no sooner */
 	int code;            /* the CURLcode. Only for a URL */
 };
 
 struct transport {
 	/* Returns 0, or
-	 * -ETIMEDOUT      `limit_ms` is over
+	 * -ETIMEDOUT      `limit_ms` or `connect_ms` is over
 	 * -EADDRNOTAVAIL  there is no such host
 	 * -EKEYREJECTED   the node's certificate is not accepted
 	 * -ENOKEY         the file of the authority cannot be read

@@ -1,14 +1,10 @@
 /*
  * transport_url.c - requests over the network, by libcurl, which is loaded at its first use.
- *
- * A host may have several addresses. libcurl begins each connection at the first, and gives that
- * half of the time. So an address that has been silent is skipped, until no other is left.
  */
 #include <errno.h>
+#include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <signal.h>
 #include <stdio.h>
-#include <time.h>
 
 #include "include/coordfs/util.h"
 #include "common/format.h"
@@ -17,62 +13,13 @@
 
 #define KEEPALIVE_S 10L         /* as on the side of the node */
 #define UNSENT_BYTES (32 << 10) /* that the kernel may hold back; arbitrary */
-#define STALL_MS 1500u          /* to connect: the kernel repeats a lost SYN after a second */
-#define TRIED_MAX 8u            /* arbitrary: further addresses are never skipped */
-
-/* One run of libcurl. */
-struct attempt {
-	bool may_stall; /* it ends, for another attempt, if it has no connection after STALL_MS */
-	bool stalled;
-	unsigned n_skipped; /* silent addresses */
-	uint64_t opened_ms; /* when `fd` was opened; 0: no socket was */
-	int fd;             /* borrowed: libcurl may have closed it */
-};
 
 struct url_transport {
 	struct transport transport;
 	CURL *easy;
 	const char *authority;     /* borrowed */
 	struct transfer *transfer; /* borrowed during perform() */
-	bool blocks_signals;
-	sigset_t mask; /* with `blocks_signals`: the one to restore */
-	struct attempt attempt;
-	/* First the silent addresses, then those that were tried for the last connection. */
-	struct sockaddr_storage tried[TRIED_MAX];
-	size_t n_silent;
-	size_t n_tried;
 };
-
-static uint64_t now_ms(void)
-{
-	struct timespec now;
-
-	(void)clock_gettime(CLOCK_MONOTONIC, &now); /* cannot fail */
-	return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
-
-/* CURLOPT_RESOLVER_START_FUNCTION. The thread of a lookup inherits the signal mask, and may outlive
- * the transfer. It must not take signals that the process later reads from a signalfd. */
-static int on_lookup(void *resolver, void *reserved, void *arg)
-{
-	struct url_transport *u = arg;
-	sigset_t all;
-
-	u->transfer->in_lookup = true;
-	if (!u->blocks_signals) {
-		(void)sigfillset(&all);
-		u->blocks_signals = pthread_sigmask(SIG_BLOCK, &all, &u->mask) == 0;
-	}
-	return 0;
-}
-
-static void restore_signals(struct url_transport *u)
-{
-	if (u->blocks_signals) {
-		u->blocks_signals = false;
-		(void)pthread_sigmask(SIG_SETMASK, &u->mask, NULL); /* cannot fail */
-	}
-}
 
 static void note_status(const struct url_transport *u)
 {
@@ -108,58 +55,21 @@ static bool has_sent(CURL *easy)
 	return sent_bytes > 0;
 }
 
-static bool is_stalled(const struct url_transport *u)
-{
-	const struct attempt *a = &u->attempt;
-	struct sockaddr peer;
-	socklen_t len = sizeof peer;
-
-	return a->may_stall && a->opened_ms != 0 && now_ms() >= a->opened_ms + STALL_MS &&
-	       !has_sent(u->easy) && getpeername(a->fd, &peer, &len) < 0;
-}
-
 /* CURLOPT_XFERINFOFUNCTION */
 static int on_progress(
 	void *arg, curl_off_t total, curl_off_t now, curl_off_t up, curl_off_t up_now)
 {
-	struct url_transport *u = arg;
-	struct transfer *t = u->transfer;
+	struct transfer *t = arg;
 
-	restore_signals(u);
 	t->sent_bytes = (uint64_t)up_now;
-	if (t->on_second != NULL && !t->on_second(t)) {
-		u->attempt.may_stall = u->attempt.stalled = false;
-		return 1;
-	}
-	u->attempt.stalled = is_stalled(u);
-	return u->attempt.stalled;
+	return t->on_second != NULL && !t->on_second(t);
 }
 
-/* CURLOPT_OPENSOCKETFUNCTION. Without a socket, libcurl goes on to the next address.
- * A command run by coordctl must not inherit this connection, which may have root's rights. */
+/* CURLOPT_OPENSOCKETFUNCTION. A command run by coordctl must not inherit this connection, which may
+ * have root's rights. */
 static curl_socket_t on_address(void *arg, curlsocktype purpose, struct curl_sockaddr *to)
 {
-	struct url_transport *u = arg;
-	/* The address may be longer than the type of its field. */
-	const char *address = (const char *)to + offsetof(struct curl_sockaddr, addr);
-
-	u->transfer->in_lookup = false;
-	if (u->attempt.opened_ms == 0) {
-		u->n_tried = u->n_silent;
-	}
-	for (size_t i = 0; i < u->n_silent; i++) {
-		if (memcmp(&u->tried[i], address, to->addrlen) == 0) {
-			u->attempt.n_skipped++;
-			return CURL_SOCKET_BAD;
-		}
-	}
-	if (u->n_tried < TRIED_MAX) {
-		memcpy(&u->tried[u->n_tried++], address, to->addrlen);
-	}
-	u->transfer->n_skipped = u->attempt.n_skipped;
-	u->attempt.opened_ms = now_ms();
-	u->attempt.fd = socket(to->family, to->socktype | SOCK_CLOEXEC, to->protocol);
-	return u->attempt.fd;
+	return socket(to->family, to->socktype | SOCK_CLOEXEC, to->protocol);
 }
 
 /* libcurl opens a connection, perhaps to send the request again. */
@@ -204,7 +114,8 @@ static bool is_unsent(CURL *easy, CURLcode code)
 {
 	return !has_sent(easy) &&
 	       (code == CURLE_COULDNT_CONNECT || code == CURLE_COULDNT_RESOLVE_HOST ||
-		       code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE);
+		       code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE ||
+		       code == CURLE_OPERATION_TIMEDOUT || code == CURLE_ABORTED_BY_CALLBACK);
 }
 
 static struct curl_slist *headers_of(const struct transfer *t)
@@ -259,7 +170,9 @@ static void set_options(struct url_transport *u, struct curl_slist *headers)
 	(void)libcurl.setopt(u->easy, CURLOPT_SOCKOPTFUNCTION, on_socket);
 	(void)libcurl.setopt(u->easy, CURLOPT_SOCKOPTDATA, u);
 	(void)libcurl.setopt(u->easy, CURLOPT_OPENSOCKETFUNCTION, on_address);
-	(void)libcurl.setopt(u->easy, CURLOPT_OPENSOCKETDATA, u);
+	(void)libcurl.setopt(u->easy, CURLOPT_TIMEOUT_MS, (long)t->limit_ms);
+	(void)libcurl.setopt(u->easy, CURLOPT_CONNECTTIMEOUT_MS, (long)t->connect_ms);
+	(void)libcurl.setopt(u->easy, CURLOPT_FORBID_REUSE, (long)t->closes);
 	(void)libcurl.setopt(u->easy, CURLOPT_NOBODY, (long)t->head_only);
 	(void)libcurl.setopt(u->easy, CURLOPT_WRITEFUNCTION, on_data);
 	(void)libcurl.setopt(u->easy, CURLOPT_WRITEDATA, u);
@@ -272,9 +185,7 @@ static void set_options(struct url_transport *u, struct curl_slist *headers)
 	}
 	(void)libcurl.setopt(u->easy, CURLOPT_NOPROGRESS, 0L);
 	(void)libcurl.setopt(u->easy, CURLOPT_XFERINFOFUNCTION, on_progress);
-	(void)libcurl.setopt(u->easy, CURLOPT_XFERINFODATA, u);
-	(void)libcurl.setopt(u->easy, CURLOPT_RESOLVER_START_FUNCTION, on_lookup);
-	(void)libcurl.setopt(u->easy, CURLOPT_RESOLVER_START_DATA, u);
+	(void)libcurl.setopt(u->easy, CURLOPT_XFERINFODATA, t);
 #if CURL_AT_LEAST_VERSION(7, 87, 0)
 	/* Otherwise libcurl waits for the end of a lookup, whatever the limit is. */
 	(void)libcurl.setopt(u->easy, CURLOPT_QUICK_EXIT, 1L);
@@ -287,7 +198,7 @@ static void set_options(struct url_transport *u, struct curl_slist *headers)
 /* For CURLOPT_CONNECT_TO, with which the certificate must still have the host of the URL. */
 static struct curl_slist *target_of(const struct transfer *t)
 {
-	if (t->address[0] == '\0') {
+	if (t->address == NULL) {
 		return NULL;
 	}
 	if (strchr(t->address, ':') != NULL) {
@@ -296,68 +207,14 @@ static struct curl_slist *target_of(const struct transfer *t)
 	return libcurl.append(NULL, FORMAT(64, "::%s:", t->address));
 }
 
-static void note_address(const struct url_transport *u)
+static void note_times(const struct url_transport *u)
 {
-	struct transfer *t = u->transfer;
-	const char *address = NULL;
+	curl_off_t tcp_us = 0, tls_us = 0;
 
-	(void)libcurl.getinfo(u->easy, CURLINFO_PRIMARY_IP, &address);
-	if (t->status != 0 && address != NULL) {
-		(void)snprintf(t->address, sizeof t->address, "%s", address);
-	}
-}
-
-/* If libcurl has only just gone on to the last address, that one has not had its time. */
-static void note_silence(struct url_transport *u)
-{
-	const bool spares_last =
-		u->n_tried > u->n_silent + 1 && now_ms() < u->attempt.opened_ms + STALL_MS;
-
-	u->n_silent = u->n_tried - spares_last;
-}
-
-static CURLcode try_once(struct url_transport *u, uint64_t began_ms, bool may_stall)
-{
-	const uint64_t limit_ms = u->transfer->limit_ms;
-	const uint64_t spent_ms = now_ms() - began_ms;
-	CURLcode code;
-
-	if (limit_ms != 0) {
-		(void)libcurl.setopt(u->easy, CURLOPT_TIMEOUT_MS,
-			(long)(limit_ms - MIN(spent_ms, limit_ms - 1)));
-	}
-	u->attempt = (struct attempt){.may_stall = may_stall};
-	code = libcurl.perform(u->easy);
-	if (code == CURLE_OPERATION_TIMEDOUT && u->attempt.n_skipped > 0 &&
-		u->attempt.opened_ms == 0) {
-		/* libcurl reports either if all addresses are skipped. */
-		code = CURLE_COULDNT_CONNECT;
-	}
-	if ((code == CURLE_OPERATION_TIMEDOUT || code == CURLE_ABORTED_BY_CALLBACK) &&
-		u->n_silent < TRIED_MAX) {
-		note_silence(u);
-	} else if (code != CURLE_OK) {
-		u->n_silent = u->n_tried = 0;
-	}
-	return code;
-}
-
-/* Another attempt follows only if nothing has been sent. The last one skips no address and does
- * not stall, because the network may only be slow. */
-static CURLcode try_addresses(struct url_transport *u)
-{
-	const struct attempt *a = &u->attempt;
-	const uint64_t began_ms = now_ms();
-	CURLcode code = try_once(u, began_ms, true);
-	/* Earlier requests have used up all addresses, so this one begins a new round. */
-	bool is_new_round = a->opened_ms == 0 && a->n_skipped > 1;
-
-	while (code != CURLE_OK && !has_sent(u->easy) &&
-		(a->stalled || (code == CURLE_COULDNT_CONNECT && a->n_skipped > 0))) {
-		code = try_once(u, began_ms, u->n_silent > 0 || is_new_round);
-		is_new_round = false;
-	}
-	return code;
+	(void)libcurl.getinfo(u->easy, CURLINFO_CONNECT_TIME_T, &tcp_us);
+	(void)libcurl.getinfo(u->easy, CURLINFO_APPCONNECT_TIME_T, &tls_us);
+	u->transfer->trip_ms = (uint64_t)tcp_us / 1000;
+	u->transfer->setup_ms = (uint64_t)MAX(tcp_us, tls_us) / 1000;
 }
 
 static int perform(struct transport *self, struct transfer *t)
@@ -370,12 +227,11 @@ static int perform(struct transport *self, struct transfer *t)
 	u->transfer = t;
 	set_options(u, headers);
 	(void)libcurl.setopt(u->easy, CURLOPT_CONNECT_TO, target);
-	code = try_addresses(u);
-	restore_signals(u);
+	code = libcurl.perform(u->easy);
 	note_status(u);
-	note_address(u);
+	note_times(u);
 	t->code = (int)code;
-	t->unsent = is_unsent(u->easy, code);
+	t->unsent = t->sent_bytes == 0 && is_unsent(u->easy, code);
 	libcurl.free_list(headers);
 	libcurl.free_list(target);
 	return errno_of(u->easy, code);

@@ -34,13 +34,7 @@ static _Noreturn void become_coordd(const struct ctl *ctl)
 		become_coordd(ctl);                                                                \
 	}
 
-IN_COORDD(ctl_init)
-IN_COORDD(ctl_join)
-IN_COORDD(ctl_leave)
-IN_COORDD(ctl_token)
-IN_COORDD(ctl_secret_rotate)
-IN_COORDD(ctl_backup)
-IN_COORDD(ctl_restore)
+CTL_COORDD_COMMANDS(IN_COORDD)
 
 int main(int argc, char **argv)
 {

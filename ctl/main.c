@@ -9,7 +9,7 @@
 #include "ctl/arguments.h"
 #include "ctl/ctl.h"
 #include "ctl/http/client.h"
-#include "ctl/http/url_files.h"
+#include "ctl/http/url_credentials.h"
 #include "ctl/main.h"
 #include "ctl/run/signals.h"
 
@@ -23,6 +23,13 @@ static void open_standard(void)
 		fd = open("/dev/null", O_RDWR);
 	} while (fd >= 0 && fd <= STDERR_FILENO);
 	(void)close(fd); /* nothing was written to it */
+}
+
+/* coordd reads the options anew, so pipes must stay unread until such a command makes a client. */
+static bool runs_in_coordd(int (*run)(const struct ctl *ctl))
+{
+#define OR_IS(command) || run == (command)
+	return false CTL_COORDD_COMMANDS(OR_IS);
 }
 
 void ctl_main(int argc, char **argv)
@@ -55,8 +62,9 @@ void ctl_main(int argc, char **argv)
 	}
 	arguments_check(&arguments, &ctl);
 	ctl.names_node = ctl.socket != NULL;
-	if (ctl.socket != NULL && client_is_url(ctl.socket)) {
-		url_files_pin();
+	if (ctl.socket != NULL && client_is_url(ctl.socket) &&
+		!runs_in_coordd(arguments.command->run)) {
+		url_credentials_open();
 	}
 	if (!arguments.command->offline) { /* the others wait for children of their own */
 		signals_act_as_init();

@@ -7,6 +7,11 @@
 /* With this first argument, coordd acts as coordctl. */
 #define CTL_IN_COORDD "--as-coordctl"
 
+/* The commands for which coordctl becomes coordd. */
+#define CTL_COORDD_COMMANDS(X)                                                                     \
+	X(ctl_init)                                                                                \
+	X(ctl_join) X(ctl_leave) X(ctl_token) X(ctl_secret_rotate) X(ctl_backup) X(ctl_restore)
+
 _Noreturn void ctl_main(int argc, char **argv);
 
 #endif

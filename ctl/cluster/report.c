@@ -11,7 +11,8 @@
 
 #include "include/coordfs/trace.h"
 #include "ctl/http/client.h"
-#include "ctl/http/token_file.h"
+#include "ctl/http/one_node.h"
+#include "ctl/http/url_credentials.h"
 #include "ctl/ctl.h"
 #include "ctl/cluster/progress.h"
 #include "ctl/cron/title.h"
@@ -253,6 +254,7 @@ int ctl_status(const struct ctl *ctl)
 		(void)poll(NULL, 0, PENDING_PAUSE_MS);
 		a[PROBLEMS] = client_must(c, paths[PROBLEMS], NULL);
 	}
+	one_node_align(c, paths, a, REPORTS);
 	if (ctl->json) {
 		print_reports(a);
 	} else {
@@ -272,14 +274,18 @@ int ctl_status(const struct ctl *ctl)
 int ctl_members(const struct ctl *ctl)
 {
 	CLEANUP(client_freep) struct client *c = client_new(ctl->socket);
-	CLEANUP(answer_fini) struct answer raft = client_must(c, "/raft/status", NULL);
-	CLEANUP(answer_fini) struct answer nodes = client_report(c, "/nodes");
+	struct answer a[NODES + 1];
 
+	a[RAFT] = client_must(c, paths[RAFT], NULL);
+	a[NODES] = client_report(c, paths[NODES]);
 	if (ctl->json) {
-		(void)fputs(nodes.text, stdout);
+		(void)fputs(a[NODES].text, stdout);
 	} else {
-		print_nodes(nodes.json, raft.json);
+		one_node_align(c, paths, a, ARRAY_SIZE(a));
+		print_nodes(a[NODES].json, a[RAFT].json);
 	}
+	answer_fini(&a[RAFT]);
+	answer_fini(&a[NODES]);
 	return CTL_OK;
 }
 
@@ -371,6 +377,47 @@ int ctl_members_change(const struct ctl *ctl)
  */
 #define REPLACED_MS 12000
 
+#define SAME_NODE_CHECKS 3 /* a proxy with round robin fails the first; arbitrary */
+
+/* Ends the process if `a` is from another node than `first`. */
+static void expect_same_node(const struct answer *first, const struct answer *a)
+{
+	if (one_node_differs(first, a)) {
+		ctl_fail(CTL_FAILED,
+			"--url leads to several nodes (%" PRIu64 " and %" PRIu64
+			"): give the address of one node, or run this command there",
+			first->node, a->node);
+	}
+}
+
+/* client_must() for a report that has to come from the node of `first`. */
+static struct answer report_of(struct client *c, const struct answer *first, const char *path)
+{
+	const struct answer a = client_must(c, path, NULL);
+
+	expect_same_node(first, &a);
+	return a;
+}
+
+/* Restart the node that has sent `before`. */
+static void ask_to_restart(struct client *c, const struct answer *before)
+{
+	struct answer a;
+
+	ctl_progress("no node was restarted");
+	for (int i = 0; before->node != 0 && i < SAME_NODE_CHECKS; i++) {
+		a = report_of(c, before, paths[VERSION]);
+		answer_fini(&a);
+	}
+	ctl_progress("%s", "");
+	a = client_must(c, "/restart", cJSON_CreateObject());
+	if (a.node != 0) {
+		ctl_progress("node %" PRIu64 " has accepted the request to restart", a.node);
+	}
+	expect_same_node(before, &a);
+	answer_fini(&a);
+}
+
 /* The predecessor closes its connections when the new one begins. */
 static bool is_replaced(struct client *c)
 {
@@ -379,10 +426,11 @@ static bool is_replaced(struct client *c)
 	return p.fd < 0 || poll(&p, 1, REPLACED_MS) > 0;
 }
 
-/* Fails unless the new coordd has the session of `before` with all that it held. */
-static void expect_same_session(struct client *c, const cJSON *before)
+/* Fails unless the new coordd has the session of `first` with all that it held. */
+static void expect_same_session(struct client *c, const struct answer *first)
 {
-	CLEANUP(answer_fini) struct answer a = client_must(c, paths[RAFT], NULL);
+	CLEANUP(answer_fini) struct answer a = report_of(c, first, paths[RAFT]);
+	const cJSON *before = first->json;
 	const char *how = ctl_text(a.json, "takeover");
 	const bool has_taken_over = strcmp(how, "taken-over") == 0;
 	/* The old one may have been without a session, and have waited for one. */
@@ -411,21 +459,23 @@ int ctl_restart(const struct ctl *ctl)
 	CLEANUP(answer_fini) struct answer before = client_must(c, paths[RAFT], NULL);
 	struct answer a;
 
-	a = client_must(c, "/restart", cJSON_CreateObject());
-	answer_fini(&a);
+	client_stay(c);
+	ask_to_restart(c, &before);
 	if (!is_replaced(c)) {
-		ctl_fail(CTL_FAILED, "the old coordd goes on: its log says why");
+		ctl_fail(CTL_FAILED, "the old coordd goes on%s: its log says why",
+			client_is_url(ctl->socket) ? ", unless a proxy hides its end" : "");
 	}
 	client_free(c);
 	c = client_new(ctl->socket);
+	client_stay(c);
 	/* It first loads its state, which may be large, or come over a slow link. */
 	a = CALL(c, "/version");
 	if (a.error == -ETIMEDOUT) {
 		ctl_fail(CTL_FAILED, "the new coordd has not taken over yet: see its log");
 	}
 	answer_fini(&a);
-	expect_same_session(c, before.json);
-	a = client_must(c, "/version", NULL);
+	expect_same_session(c, &before);
+	a = report_of(c, &before, paths[VERSION]);
 	if (ctl->json) {
 		(void)printf("%s", a.text);
 	} else {
@@ -452,6 +502,9 @@ int ctl_salvage(const struct ctl *ctl)
 		(void)printf("%s: %.0f %s given up; 'coordctl queue skip' removes %s\n", name,
 			count, count == 1 ? "message is" : "messages are",
 			count == 1 ? "it" : "them");
+	}
+	if (a.node != 0) {
+		(void)fprintf(stderr, "coordctl: node %" PRIu64 " has answered\n", a.node);
 	}
 	(void)fputs(ctl->json ? a.text : "The node applies the log again.\n", stdout);
 	return CTL_OK;
@@ -556,13 +609,13 @@ static bool on_piece(void *arg, const char *data, size_t len)
 static void follow_events(const struct ctl *ctl, const char *path)
 {
 	CLEANUP(client_freep) struct client *c = client_new(ctl->socket);
-	CLEANUP(freep) char *token = client_is_url(client_node(c)) ? token_file_get() : NULL;
+	CLEANUP(freep) char *token = client_is_url(client_node(c)) ? url_token() : NULL;
 	struct lines l = {.json = ctl->json};
 	CLEANUP(answer_fini)
 	struct answer a = CALL(c, path, .deadline_ms = CALL_NEVER, .piece = on_piece, .arg = &l);
 
 	free(l.rest);
-	if (token == NULL || ferror(stdout) || !token_file_refused(token, false)) {
+	if (token == NULL || ferror(stdout) || !url_token_refused(token, false)) {
 		client_need_status(c, &a);
 		ctl_fail(CTL_FAILED, "%s",
 			a.status == 200 ? "the node has ended" : answer_message(&a));

@@ -23,7 +23,8 @@ struct answer {
 	unsigned status; /* of HTTP; 0: none. A node that is unavailable gives one, but no result */
 	char *text;      /* owned */
 	cJSON *json;     /* owned; NULL: the body is not JSON */
-	uint64_t node;   /* that has answered a GET at a URL; 0: not known */
+	uint64_t node;   /* that has answered at a URL; 0: not known */
+	uint64_t asked_ms; /* no node has got the request before this time */
 };
 
 /* Has the node refused the request because too many others wait? */

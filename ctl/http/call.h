@@ -36,8 +36,7 @@ struct call {
 
 	uint64_t deadline_ms; /* the call returns by then; 0: after CALL_PATIENCE_MS */
 	uint64_t try_ms;      /* for the answer to one try, beyond its wait */
-	uint64_t slow_ms; /* in the place of retry_slow_ms(), if the caller makes up for a lost try
-			   */
+	uint64_t slow_ms;     /* in the place of RETRY_SLOW_MS, and for a call of any class */
 	bool may_trickle; /* at a URL, an answer may pass the deadline while its data keeps coming
 			   */
 
@@ -49,6 +48,8 @@ struct call {
 	uint64_t persist_until_ms; /* until then, wait for the end of an outage, */
 	bool needs_contact; /* unless no node has ever been reached: the address may be wrong */
 	bool no_pause;      /* wait for no node at all: the caller has its own timing */
+	bool is_hedged; /* the same call may run beside it: take the next endpoint, without a probe
+			 */
 
 	bool grants; /* it asks for a lock or a message */
 	/* Others wait for it, so its pauses are short and silent. Its time does not run while

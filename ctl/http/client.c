@@ -14,10 +14,10 @@
 #include "common/base64.h"
 #include "common/format.h"
 #include "ctl/ctl.h"
-#include "ctl/http/addresses.h"
+#include "ctl/http/endpoints.h"
 #include "ctl/http/retry.h"
 #include "ctl/http/starting.h"
-#include "ctl/http/token_file.h"
+#include "ctl/http/url_credentials.h"
 #include "ctl/http/transport_socket.h"
 
 #define REASON_MAX_MS 1000u    /* to ask why a request has timed out; arbitrary */
@@ -27,30 +27,36 @@
 #define PROBE_MAX_MS 1500u
 /* Envoy ends a request after 15 s, HAProxy after 50 s, and nginx after 60 s. */
 #define SLICE_MS 10000u
-#define PROBES_MAX 3u /* to find a healthy node behind a proxy; arbitrary */
+#define PROBES_MAX 8u    /* to find a healthy node behind a proxy; arbitrary */
+#define FALLBACK_MS 250u /* for a probe to connect by IPv6, if IPv4 is there too: RFC 8305 */
+/* A balancer of TCP sends all requests of a connection to the same node. So the connection is
+ * closed after so many refusals in a row. Arbitrary. */
+#define REFUSED_MAX 3u
+
+struct connection {
+	struct transport *transport; /* owned; NULL: not needed yet */
+	unsigned n_refused;          /* answers in a row with 401, 403 or 503 */
+};
 
 struct client {
-	char *given;        /* owned: as for client_new() */
-	char *list;         /* owned: the text of `nodes` */
-	const char **nodes; /* owned: one socket, or URLs such as "https://HOST:PORT" */
-	size_t n_nodes;
-	size_t next;         /* the node for the next request */
-	bool chosen;         /* no request has failed since it was chosen */
-	const char *socket;  /* of `nodes`: was asked last */
-	const char *granter; /* of `nodes`: has granted a lock or message last; NULL: none */
-	bool leased;         /* the last grant was to a "lease_id", at a URL */
+	char *given; /* owned: as for client_new() */
+	struct endpoints *endpoints;
+	const struct endpoint *asked;   /* by the last try; NULL: none yet */
+	const struct endpoint *granter; /* has granted a lock or message last; NULL: none */
+	const struct endpoint *only;    /* of client_stay(); NULL: any */
+	bool leased;                    /* the last grant was to a "lease_id", at a URL */
 	bool is_url;
-	struct transport *transport;
-	struct transport *probe; /* for /healthz; NULL: not needed yet */
-	char *token;             /* owned; NULL: none */
-	bool reached;            /* a node has accepted a request */
-	bool speaks_http;        /* a node or a proxy has answered a request */
-	unsigned proxy_status;   /* of the last request that has failed with -EREMOTEIO */
-	uint64_t end_ms;         /* of client_end_at() */
-	uint64_t unanswered_ms;  /* when the first call since the last answer began; 0: none has */
-	uint64_t deadline_ms;    /* of the present call */
-	uint64_t probe_ms;       /* when to ask for the health of a node at which a request waits */
-	uint64_t outage_ms;      /* since when the cluster is out of reach; 0: it is not */
+	struct connection requests;
+	struct connection probes; /* for /healthz */
+	char *token;              /* owned; NULL: none */
+	bool reached;             /* a node has accepted a request, or may just be slow to */
+	bool speaks_http;         /* a node or a proxy has answered a request */
+	unsigned proxy_status;    /* of the last request that has failed with -EREMOTEIO */
+	uint64_t end_ms;          /* of client_end_at() */
+	uint64_t unanswered_ms;   /* when the first call since the last answer began; 0: none has */
+	uint64_t deadline_ms;     /* of the present call */
+	uint64_t probe_ms;  /* when to ask for the health of a node at which a request waits */
+	uint64_t outage_ms; /* since when the cluster is out of reach; 0: it is not */
 	bool outage_told;
 };
 
@@ -60,7 +66,7 @@ struct exchange {
 	const struct call *call;
 	uint64_t slow_ms;    /* when to give this try up if a node is healthy; 0: never */
 	uint64_t allowed_ms; /* from the last byte that was sent until `slow_ms` */
-	uint64_t progress;   /* as note_progress() has last seen it */
+	uint64_t sent_bytes; /* as note_progress() has last seen it */
 	uint64_t silence_ms; /* the longest pause in the answer; 0: the limit is for all of it */
 	uint64_t end_ms;     /* with `silence_ms`: when to give up unless more arrives */
 	char *text;          /* owned */
@@ -69,14 +75,17 @@ struct exchange {
 	bool was_slow; /* the try was given up at `slow_ms` */
 };
 
-/* The index of the node that has granted last. The clients that renew and release begin there. */
-static _Atomic size_t last_granter;
+/* For the clients that renew and release: the URL of client_node() may have other addresses too. */
+static const struct endpoint *_Atomic last_granter;
+/* What a request on a new connection needs beyond the node's own time: three round trips, as last
+ * measured. The limits of tries and probes grow by this. */
+static _Atomic uint64_t link_ms;
 
 static struct transport *new_transport(const struct client *c)
 {
 	const char *why = NULL;
 	struct transport *t =
-		c->is_url ? transport_url_new(getenv(CTL_CA), &why) : transport_socket_new();
+		c->is_url ? transport_url_new(url_authority(), &why) : transport_socket_new();
 
 	if (t == NULL) {
 		ctl_fail(CTL_FAILED, "--url needs libcurl, so install it: %s", why);
@@ -86,56 +95,40 @@ static struct transport *new_transport(const struct client *c)
 
 bool client_is_url(const char *text)
 {
-	return strncmp(text, "https://", 8) == 0 || strncmp(text, "http://", 7) == 0;
-}
-
-static void split_nodes(struct client *c)
-{
-	char *rest = c->list;
-
-	c->nodes = xcalloc(strlen(c->list) + 1, sizeof(*c->nodes));
-	do {
-		const char *node = strsep(&rest, c->is_url ? "," : "");
-
-		if (c->is_url && !client_is_url(node)) {
-			ctl_usage("--url: '%s' does not begin with http:// or https://", node);
-		}
-		c->nodes[c->n_nodes++] = node;
-	} while (rest != NULL);
-	c->socket = c->nodes[0];
+	return endpoints_is_url(text);
 }
 
 struct client *client_new(const char *socket)
 {
+	const struct endpoint *granter = last_granter;
 	struct client *c = xcalloc(1, sizeof *c);
 
 	c->given = xstrdup(socket);
-	c->list = xstrdup(socket);
+	c->endpoints = endpoints_of(socket);
+	c->granter = granter != NULL && strcmp(granter->url, socket) == 0 ? granter : NULL;
 	c->is_url = client_is_url(socket);
-	split_nodes(c);
-	c->next = last_granter % c->n_nodes;
-	c->transport = new_transport(c);
-	c->token = c->is_url ? token_file_get() : NULL;
+	if (c->is_url) {
+		url_credentials_open();
+		c->token = url_token();
+	}
 	c->end_ms = CALL_NEVER;
 	return c;
 }
 
-static void drop_transports(struct client *c)
+static void disconnect(struct connection *connection)
 {
-	c->transport->destroy(c->transport);
-	if (c->probe != NULL) {
-		c->probe->destroy(c->probe);
+	if (connection->transport != NULL) {
+		connection->transport->destroy(connection->transport);
 	}
-	c->transport = c->probe = NULL;
+	*connection = (struct connection){0};
 }
 
 void client_free(struct client *c)
 {
 	if (c != NULL) {
-		drop_transports(c);
+		disconnect(&c->requests);
+		disconnect(&c->probes);
 		free(c->token);
-		free(c->nodes);
-		free(c->list);
 		free(c->given);
 		free(c);
 	}
@@ -151,9 +144,31 @@ cJSON *body_add(cJSON *body, const char *field, const char *text)
 	return body;
 }
 
-static int perform(const struct client *c, struct transport *transport, struct transfer *t)
+static int perform(const struct client *c, struct connection *connection, const struct endpoint *e,
+	struct transfer *t)
 {
-	return c->is_url ? addresses_perform(transport, t) : transport->perform(transport, t);
+	int rc = endpoint_resolve(&e, 0);
+
+	t->node = e->url;
+	if (rc < 0) {
+		t->unsent = true;
+		return rc;
+	}
+	if (connection->transport == NULL) {
+		connection->transport = new_transport(c);
+	}
+	t->address = e->address;
+	t->closes = connection->n_refused % REFUSED_MAX == REFUSED_MAX - 1;
+	rc = connection->transport->perform(connection->transport, t);
+	if (t->status == 401 || t->status == 403 || t->status == 503) {
+		connection->n_refused++;
+	} else {
+		connection->n_refused = 0;
+	}
+	if (t->trip_ms != 0) {
+		link_ms = 3 * MIN(t->trip_ms, SECOND_MS);
+	}
+	return rc;
 }
 
 static bool on_data(struct transfer *t, const char *data, size_t n)
@@ -200,50 +215,67 @@ enum health {
 	HEALTHY,
 };
 
-/* A node that hangs leaves half of the time of the call for the others. */
-static enum health health_of(struct client *c, const char *node)
+static size_t n_endpoints(const struct client *c)
 {
-	const uint64_t half_ms = ctl_left_ms(c->deadline_ms) / 2;
-	struct transfer t = {.node = node,
-		.path = "/healthz",
+	return c->only != NULL ? 1 : endpoints_count(c->endpoints);
+}
+
+static const struct endpoint *first_endpoint(const struct client *c)
+{
+	return c->only != NULL ? c->only : endpoints_first(c->endpoints);
+}
+
+void client_stay(struct client *c)
+{
+	c->only = first_endpoint(c);
+}
+
+/* A node that hangs leaves half of the time of the call for the others. */
+static uint64_t probe_limit_ms(const struct client *c)
+{
+	const uint64_t half_ms = ctl_left_ms(c->deadline_ms) / 2, most_ms = PROBE_MAX_MS + link_ms;
+
+	return MIN(half_ms + 1, most_ms);
+}
+
+static enum health health_of(struct client *c, const struct endpoint *e)
+{
+	struct transfer t = {.path = "/healthz",
 		.head_only = true,
 		.token = c->token,
-		.limit_ms = MIN(half_ms + 1, PROBE_MAX_MS)};
+		.limit_ms = probe_limit_ms(c),
+		.connect_ms = e->has_fallback && !endpoint_is_good(e) ? FALLBACK_MS + link_ms : 0};
 
-	if (c->probe == NULL) {
-		c->probe = new_transport(c);
-	}
-	if (perform(c, c->probe, &t) < 0) {
+	if (perform(c, &c->probes, e, &t) < 0) {
 		return SILENT;
 	}
 	return t.status == 200 ? HEALTHY : CUT_OFF;
 }
 
-/* Choose the first of the healthiest nodes, counted from the present one. */
+/* Bring the first of the healthiest endpoints to the front. */
 static enum health choose(struct client *c)
 {
+	const struct endpoint *chosen = NULL;
 	enum health best = SILENT;
-	size_t first = c->next;
 
-	for (size_t i = 0; i < c->n_nodes && best != HEALTHY; i++) {
-		size_t node = (first + i) % c->n_nodes;
-		enum health health = health_of(c, c->nodes[node]);
+	for (size_t i = 0; i < n_endpoints(c) && best != HEALTHY; i++) {
+		const struct endpoint *e = first_endpoint(c);
+		const enum health health = endpoint_resolve(&e, call_in(probe_limit_ms(c))) == 0
+						   ? health_of(c, e)
+						   : SILENT;
 
 		if (health > best) {
 			best = health;
-			c->next = node;
+			chosen = e;
+		}
+		if (health != HEALTHY) {
+			endpoint_failed(e);
 		}
 	}
-	c->chosen = true;
-	return best;
-}
-
-/* Let the next choice begin behind the node that was asked last. */
-static void pass_over(struct client *c)
-{
-	if (c->nodes[c->next] == c->socket) {
-		c->next = (c->next + 1) % c->n_nodes;
+	if (chosen != NULL) {
+		endpoint_succeeded(chosen);
 	}
+	return best;
 }
 
 static void end_outage(struct client *c)
@@ -260,26 +292,30 @@ static bool is_outage(struct client *c, uint64_t failed_ms)
 	return ctl_now_ms() >= c->outage_ms + OUTAGE_MS;
 }
 
+static const char *asked_url(const struct client *c)
+{
+	return c->asked != NULL ? c->asked->url : c->given;
+}
+
 static void tell_outage(struct client *c, enum health health)
 {
 	if (!c->outage_told) {
 		c->outage_told = true;
 		(void)fprintf(stderr,
 			"coordctl: cannot reach the cluster, and waits: the node at %s %s\n",
-			c->socket,
+			asked_url(c),
 			health == SILENT ? "does not answer"
 					 : "is not ready: 'coordctl status' says why");
 	}
 }
 
-/* An answer is not overdue while the request is still on its way, perhaps to a further address. */
+/* An answer is not overdue while the request is still on its way. */
 static void note_progress(const struct transfer *t)
 {
 	struct exchange *x = t->arg;
-	const uint64_t progress = t->sent_bytes + t->n_skipped;
 
-	if (x->slow_ms != 0 && progress != x->progress) {
-		x->progress = progress;
+	if (x->slow_ms != 0 && t->sent_bytes != x->sent_bytes) {
+		x->sent_bytes = t->sent_bytes;
 		x->slow_ms = call_in(x->allowed_ms);
 	}
 }
@@ -298,7 +334,7 @@ static bool on_waiting(struct transfer *t)
 	if (asked_ms < c->probe_ms || x->len > 0) {
 		return true;
 	}
-	health = health_of(c, c->socket);
+	health = health_of(c, c->asked);
 	c->probe_ms = ctl_now_ms() + (health == HEALTHY ? PROBE_EVERY_MS : PROBE_EVERY_MS / 4);
 	if (health == HEALTHY) {
 		end_outage(c);
@@ -307,10 +343,10 @@ static bool on_waiting(struct transfer *t)
 			c->probe_ms = MIN(c->probe_ms, x->slow_ms);
 		}
 	} else if (is_outage(c, asked_ms)) {
-		pass_over(c); /* this one was just asked */
-		if (c->n_nodes > 1 && choose(c) == HEALTHY) {
+		endpoint_failed(c->asked);
+		if (n_endpoints(c) > 1 && choose(c) == HEALTHY) {
 			end_outage(c);
-			return c->nodes[c->next] == c->socket;
+			return first_endpoint(c) == c->asked;
 		}
 		tell_outage(c, health);
 	}
@@ -327,7 +363,7 @@ static bool on_slow(struct transfer *t)
 	if (ctl_now_ms() < x->slow_ms || x->len > 0) {
 		return true;
 	}
-	pass_over(x->client);
+	endpoint_pass_over(x->client->asked);
 	x->was_slow = choose(x->client) == HEALTHY;
 	x->slow_ms = ctl_now_ms() + PROBE_EVERY_MS / 4;
 	return !x->was_slow;
@@ -346,7 +382,7 @@ static bool finds_healthy_node(struct client *c)
 {
 	enum health health = CUT_OFF;
 
-	for (size_t asked = 0; asked < PROBES_MAX && health == CUT_OFF; asked += c->n_nodes) {
+	for (size_t asked = 0; asked < PROBES_MAX && health == CUT_OFF; asked += n_endpoints(c)) {
 		health = choose(c);
 	}
 	return health == HEALTHY;
@@ -365,7 +401,7 @@ const char *client_node(const struct client *c)
 	if (c->leased) {
 		return c->given;
 	}
-	return c->granter != NULL ? c->granter : c->socket;
+	return c->granter != NULL ? c->granter->url : asked_url(c);
 }
 
 /* --- time ------------------------------------------------------------------------------ */
@@ -416,13 +452,13 @@ static void set_limits(struct transfer *t, const struct retry *r, uint64_t wait_
 {
 	struct exchange *x = t->arg;
 	const struct call *call = x->call;
-	const uint64_t now_ms = ctl_now_ms();
+	const uint64_t now_ms = ctl_now_ms(), extra_ms = link_ms;
 	uint64_t end_ms = MIN(call->deadline_ms,
-		call->try_ms != 0 ? sum(now_ms + wait_ms, call->try_ms) : CALL_NEVER);
+		call->try_ms != 0 ? sum(now_ms + wait_ms + extra_ms, call->try_ms) : CALL_NEVER);
 	const uint64_t limit_ms = MAX(end_ms, now_ms + 1) - now_ms;
 	const uint64_t slow_ms = retry_slow_ms(r, limit_ms - MIN(wait_ms, limit_ms));
 
-	x->allowed_ms = wait_ms + slow_ms;
+	x->allowed_ms = wait_ms + slow_ms + extra_ms;
 	x->slow_ms = slow_ms != 0 ? now_ms + x->allowed_ms : 0;
 	if (call->piece != NULL) {
 		t->on_second = on_second;
@@ -439,6 +475,7 @@ static void set_limits(struct transfer *t, const struct retry *r, uint64_t wait_
 	}
 	end_ms = MIN(end_ms, last_moment(x->client));
 	t->limit_ms = end_ms == CALL_NEVER ? 0 : MAX(end_ms, now_ms + 1) - now_ms;
+	t->connect_ms = call->is_hedged ? 0 : retry_connect_ms(r) + extra_ms;
 	t->outlasts_start = call->gives_back && x->client->end_ms == CALL_NEVER;
 }
 
@@ -456,15 +493,26 @@ static bool is_of_grant(const struct call *call)
 	return route != NULL && route->of_grant;
 }
 
-static const char *node_for(struct client *c, const struct call *call)
+static const struct endpoint *endpoint_for(struct client *c, const struct retry *r)
 {
-	if (is_of_grant(call) && !c->leased && !names_lease(c, call)) {
-		return client_node(c);
+	const struct call *call = r->call;
+	const uint64_t lookup_end_ms = call_in(retry_connect_ms(r));
+	const struct endpoint *e;
+
+	if (c->granter != NULL && is_of_grant(call) && !c->leased && !names_lease(c, call)) {
+		return c->granter;
 	}
-	if (c->n_nodes > 1 && !c->chosen) {
+	e = first_endpoint(c);
+	if (n_endpoints(c) == 1) { /* its host may turn out to have several addresses */
+		(void)endpoint_resolve(&e, MIN(lookup_end_ms, c->deadline_ms)); /* see perform() */
+	}
+	if (call->is_hedged) {
+		endpoint_pass_over(e);
+	} else if (n_endpoints(c) > 1 && !endpoint_is_good(e)) {
 		(void)choose(c);
+		e = first_endpoint(c);
 	}
-	return c->nodes[c->next];
+	return e;
 }
 
 static char *print_body(const struct call *call, uint64_t wait_ms)
@@ -532,6 +580,14 @@ static bool has_pid_file(const char *socket)
 	return access(path, F_OK) == 0;
 }
 
+/* A token that has worked may have another role or other rules at this node alone. */
+static bool may_work_elsewhere(const char *token, const struct answer *a)
+{
+	return token != NULL && (a->status == 401 || (url_token_standing(token) == TOKEN_ACCEPTED &&
+							     (answer_says(a, "no_rule") ||
+								     answer_says(a, "forbidden"))));
+}
+
 static enum try_end end_of(const struct transfer *t, const struct answer *a)
 {
 	const struct exchange *x = t->arg;
@@ -542,8 +598,11 @@ static enum try_end end_of(const struct transfer *t, const struct answer *a)
 	if (a->status == 503) {
 		return answer_says(a, "no_session") ? TRY_STARTING : TRY_UNAVAILABLE;
 	}
+	if (a->status == 401 || a->status == 403) {
+		return may_work_elsewhere(t->token, a) ? TRY_BAD_TOKEN : TRY_FORBIDDEN;
+	}
 	if (a->error == 0) {
-		return a->status == 401 || a->status == 403 ? TRY_FORBIDDEN : TRY_ANSWERED;
+		return TRY_ANSWERED;
 	}
 	if (x->call->piece != NULL && t->status == 200) {
 		return TRY_CUT;
@@ -566,25 +625,21 @@ static enum try_end end_of(const struct transfer *t, const struct answer *a)
 static void learn(
 	struct client *c, const struct transfer *t, const struct answer *a, enum try_end end)
 {
-	if (a->error == -EREMOTEIO && c->is_url) {
-		addresses_note_failure(t);
-	}
 	if (a->error != -EREMOTEIO || !is_astray(t->status)) {
-		c->reached |= !t->unsent;
+		c->reached |= !t->unsent || (c->is_url && end == TRY_TIMED_OUT);
 		c->speaks_http |= t->status != 0;
 	}
 	if (end == TRY_ANSWERED || end == TRY_FORBIDDEN) {
 		end_outage(c);
+		endpoint_succeeded(c->asked);
 	} else {
-		c->chosen = false;
+		endpoint_failed(c->asked);
 	}
 	if (end == TRY_ANSWERED && c->token != NULL && t->body != NULL) { /* a GET may need none */
-		token_file_accepted(c->token);
+		url_token_accepted(c->token);
 	} else if (end == TRY_UNTRUSTED) { /* libcurl keeps the authority that it has read */
-		drop_transports(c);
-		c->transport = new_transport(c);
-	} else if (end == TRY_TIMED_OUT || t->unsent) {
-		pass_over(c); /* the next node may only be too far away for a probe */
+		disconnect(&c->requests);
+		disconnect(&c->probes);
 	}
 }
 
@@ -592,13 +647,13 @@ static struct try_report try_once(
 	struct client *c, const struct retry *r, struct answer *ret_answer)
 {
 	const struct call *call = r->call;
-	const char *node = node_for(c, call);
+	const struct endpoint *endpoint = endpoint_for(c, r);
+	const uint64_t began_ms = ctl_now_ms();
 	const uint64_t wait_ms = wait_of(c, call);
 	CLEANUP(freep) char *body = print_body(call, wait_ms);
 	CLEANUP(freep) char *header = NULL;
 	struct exchange x = {.client = c, .call = call, .text = xstrdup("")};
-	struct transfer t = {.node = node,
-		.path = call->path,
+	struct transfer t = {.path = call->path,
 		.body = body,
 		.only_once = r->class == ROUTE_ONCE && !call->grants && !call->tells_repeat,
 		.on_data = on_data,
@@ -610,13 +665,15 @@ static struct try_report try_once(
 		NEED_MEMORY(asprintf(&header, "Idempotency-Key: %s", call->key) >= 0);
 		t.header = header;
 	}
-	if (c->token != NULL) {
+	if (c->token != NULL && r->n_refusals == 0) {
 		free(c->token);
-		t.token = c->token = token_file_get();
+		c->token = url_token();
 	}
-	c->socket = node;
+	t.token = c->token;
+	c->asked = endpoint;
 	set_limits(&t, r, wait_ms);
-	*ret_answer = answer_of(&t, perform(c, c->transport, &t));
+	*ret_answer = answer_of(&t, perform(c, &c->requests, endpoint, &t));
+	ret_answer->asked_ms = began_ms + (t.repeated ? 0 : t.setup_ms);
 	end = end_of(&t, ret_answer);
 	if (end == TRY_KILLED && is_of_grant(call)) {
 		ret_answer->error = -ECONNREFUSED;
@@ -628,7 +685,9 @@ static struct try_report try_once(
 		.reached = c->reached,
 		.speaks_http = c->speaks_http,
 		.in_outage = ret_answer->error != 0 && is_outage(c, ctl_now_ms()),
-		.now_ms = ctl_now_ms()};
+		.now_ms = ctl_now_ms(),
+		.node = x.node,
+		.token = end == TRY_BAD_TOKEN ? url_token_standing(c->token) : TOKEN_UNTRIED};
 }
 
 /* --- the call -------------------------------------------------------------------------- */
@@ -652,7 +711,7 @@ static bool take_step(
 	case RETRY_IF_HEALTHY:
 		return finds_healthy_node(c);
 	case RETRY_IF_NEW_TOKEN:
-		return c->token != NULL && token_file_refused(c->token, a->status == 401);
+		return c->token != NULL && url_token_refused(c->token, a->status == 401);
 	}
 	UNREACHABLE();
 }
@@ -662,7 +721,7 @@ struct answer client_call(struct client *c, const struct call *call)
 	struct call own = *call;
 	struct retry r = {.call = &own,
 		.class = retry_class(call),
-		.n_urls = c->is_url ? c->n_nodes : 0,
+		.n_endpoints = c->is_url ? n_endpoints(c) : 0,
 		.began_ms = ctl_now_ms()};
 	struct answer a = {0};
 	enum retry_step step;
@@ -679,9 +738,16 @@ struct answer client_call(struct client *c, const struct call *call)
 		answer_fini(&a);
 		report = try_once(c, &r, &a);
 		if (call->gives_back && report.end == TRY_KILLED &&
-			starting_lease_ms(c->socket, ctl_left_ms(r.deadline_ms) + 1) != 0) {
+			starting_lease_ms(asked_url(c), ctl_left_ms(r.deadline_ms) + 1) != 0) {
 			own.deadline_ms = call_in(span_ms);
 			r.deadline_ms = c->deadline_ms = MIN(own.deadline_ms, last_moment(c));
+		}
+		if (c->is_url && report.end != TRY_ANSWERED) {
+			/* The only host may have moved: then its former address counts too. */
+			const size_t least = first_endpoint(c) != c->asked ? 2 : 1,
+				     n = n_endpoints(c);
+
+			r.n_endpoints = MAX(n, least);
 		}
 		step = retry_decide(&r, &report);
 		a.result = r.result;
@@ -691,8 +757,7 @@ struct answer client_call(struct client *c, const struct call *call)
 		c->unanswered_ms = 0;
 	}
 	if (call->grants && a.status == 200) {
-		c->granter = c->socket;
-		last_granter = c->next;
+		last_granter = c->granter = c->asked;
 		c->leased = names_lease(c, call);
 	}
 	cJSON_Delete(call->body);
@@ -714,7 +779,9 @@ struct answer client_must(struct client *c, const char *path, cJSON *body)
 
 int client_fd(struct client *c)
 {
-	return c->transport->fd(c->transport);
+	struct transport *t = c->requests.transport;
+
+	return t != NULL ? t->fd(t) : -1;
 }
 
 /* For a node that is reached over the network. */
@@ -726,34 +793,34 @@ static _Noreturn void fail_far(const struct client *c, int error)
 			"%s does not prove itself: --ca needs the certificate that 'coordctl ca' "
 			"prints on a node, and the URL needs a name or address that is in the "
 			"node's certificate",
-			c->socket);
+			asked_url(c));
 	case -ENOKEY:
-		ctl_fail(
-			CTL_FAILED, "--ca: %s has no certificate that can be read", getenv(CTL_CA));
+		ctl_fail(CTL_FAILED, "--ca: %s has no certificate that can be read",
+			url_authority_name());
 	case -EREMOTEIO:
 		if (is_astray(c->proxy_status)) {
 			ctl_fail(CTL_FAILED,
 				"%s: the answer (HTTP %u) is not from a node: check the path in "
 				"--url, and the proxy's routes",
-				c->socket, c->proxy_status);
+				asked_url(c), c->proxy_status);
 		}
 		ctl_fail(CTL_FAILED,
 			"%s: the proxy has got no answer from a node (HTTP %u): check the nodes, "
 			"and the proxy's log",
-			c->socket, c->proxy_status);
+			asked_url(c), c->proxy_status);
 	case -EADDRNOTAVAIL:
-		ctl_fail(CTL_FAILED, "%s: there is no host of that name", c->socket);
+		ctl_fail(CTL_FAILED, "%s: there is no host of that name", asked_url(c));
 	default:
-		ctl_fail(CTL_FAILED, "%s does not answer: %s%s", c->socket,
+		ctl_fail(CTL_FAILED, "%s does not answer: %s%s", asked_url(c),
 			error == -EIO ? "the connection broke" : strerror(-error),
-			c->n_nodes > 1 && !c->reached ? "; nor do the other nodes" : "");
+			n_endpoints(c) > 1 && !c->reached ? "; nor do the other nodes" : "");
 	}
 }
 
 /* A node that waits for Redis says so only after its --timeo, which a -w may not leave it. */
 static void fail_if_redis_is_away(const struct client *c)
 {
-	CLEANUP(client_freep) struct client *other = client_new(c->socket);
+	CLEANUP(client_freep) struct client *other = client_new(asked_url(c));
 	CLEANUP(answer_fini)
 	struct answer a = CALL(
 		other, "/healthz", NULL, .deadline_ms = call_in(REASON_MAX_MS), .no_pause = true);
@@ -778,30 +845,30 @@ void client_need_status(const struct client *c, const struct answer *a)
 	if (c->is_url) {
 		fail_far(c, error);
 	}
-	if (error == -ECONNREFUSED && stat(c->socket, &st) == 0 && !S_ISSOCK(st.st_mode)) {
+	if (error == -ECONNREFUSED && stat(asked_url(c), &st) == 0 && !S_ISSOCK(st.st_mode)) {
 		ctl_fail(CTL_FAILED,
 			"%s is no socket: give --socket a node's DIR/http.sock, "
 			"or --cluster a mount point",
-			c->socket);
+			asked_url(c));
 	}
 	if (error == -ENOENT || error == -ECONNREFUSED) {
-		starting_print_error(c->socket);
+		starting_print_error(asked_url(c));
 	}
 	switch (error) {
 	case -ENOENT:
 		ctl_fail(CTL_FAILED,
 			"no node at %s: start coordd, or name the socket of another node with "
 			"--socket",
-			c->socket);
+			asked_url(c));
 	case -ECONNREFUSED:
-		ctl_fail(CTL_FAILED, "the node at %s has died: start coordd again", c->socket);
+		ctl_fail(CTL_FAILED, "the node at %s has died: start coordd again", asked_url(c));
 	case -EACCES:
 		ctl_fail(CTL_FAILED,
 			"%s is closed to you: you need search permission (x) for all directories "
 			"on its path",
-			c->socket);
+			asked_url(c));
 	default:
-		ctl_fail(CTL_FAILED, "the node at %s does not answer: %s", c->socket,
+		ctl_fail(CTL_FAILED, "the node at %s does not answer: %s", asked_url(c),
 			error == -EIO ? "the connection broke" : strerror(-error));
 	}
 }

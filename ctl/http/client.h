@@ -2,9 +2,9 @@
  * client.h - requests to a node, over its Unix socket or its port. Each call blocks until the
  * answer is there.
  *
- * With several URLs, the client asks the first node that is healthy, and chooses again after a
- * failure. Requests about a lock or a message go to the node that has granted it, unless they have
- * a "lease_id". retry.h decides whether a request is repeated.
+ * Of several endpoints (endpoints.h), the client asks the first that is healthy, and chooses again
+ * after a failure. Requests about a lock or a message go to the node that has granted it, unless
+ * they have a "lease_id". retry.h decides whether a request is repeated.
  *
  * A URL may lead to a proxy, behind which each request can reach another node. An answer that the
  * proxy has made itself counts as a broken connection.
@@ -54,6 +54,8 @@ void client_end_after(struct client *c, uint64_t timeout_ms);
 /* The socket or URL of the node that has granted a lock or message last, or else that was asked
  * last. After a grant to a "lease_id": all URLs. */
 const char *client_node(const struct client *c);
+/* Send all later requests to the endpoint that has answered this process last. */
+void client_stay(struct client *c);
 /* Pause before a new request takes the place of one that has ended with `a`. If the cluster has
  * been out of reach for a while, says so on standard error, once for each outage, as a call does.
  */

@@ -7,9 +7,15 @@
 
 /* These are arbitrary. */
 #define URGENT_PAUSE_MS 25u
-#define STARTS_MS 10000u   /* for a node that starts to get its session */
-#define UNAVAILABLE_MAX 8u /* answers with 503, while /healthz finds a healthy node */
+#define STARTS_MS 10000u    /* for a node that starts to get its session */
+#define UNAVAILABLE_MAX 16u /* answers with 503, while /healthz finds a healthy node */
 
+/* The kernel repeats a lost SYN after a second. Doubled after each round of the endpoints. */
+#define CONNECT_MS 2000u
+/* A proxy may send many tries in a row to the same node: one of three gets 16 once in 43 million
+ * calls. A token that has never worked holds nothing, and is more likely to be wrong. */
+#define REFUSALS_MAX 16u
+#define UNTRIED_REFUSALS_MAX 8u
 #define TOKENS_MAX 3u /* the present one, that of the file, and the last accepted one */
 
 enum route_class retry_class(const struct call *call)
@@ -35,31 +41,50 @@ uint64_t retry_pause_ms(const struct call *call)
  * node. */
 static bool is_worth_repeating(const struct retry *r)
 {
-	return r->class == ROUTE_IDEMPOTENT || (r->class == ROUTE_READ && r->n_urls > 0);
+	return r->class == ROUTE_IDEMPOTENT || (r->class == ROUTE_READ && r->n_endpoints > 0);
 }
 
 uint64_t retry_slow_ms(const struct retry *r, uint64_t limit_ms)
 {
 	const uint64_t slow_ms = (uint64_t)RETRY_SLOW_MS << MIN(r->n_slow, 16);
 
-	if (r->call->slow_ms != 0) {
-		return r->call->slow_ms;
+	if (r->n_endpoints > 0 && r->call->slow_ms != 0) {
+		return r->call->slow_ms * (4 + r->n_slow) / 4;
 	}
-	if (r->n_urls == 0 || r->call->no_pause || !is_worth_repeating(r)) {
+	if (r->n_endpoints == 0 || r->call->no_pause || !is_worth_repeating(r)) {
 		return 0;
 	}
 	return limit_ms >= 3 * slow_ms ? slow_ms : 0;
 }
 
-static void record(struct retry *r, const struct try_report *t)
+uint64_t retry_connect_ms(const struct retry *r)
 {
-	const bool answered = t->end == TRY_ANSWERED || t->end == TRY_FORBIDDEN;
-	const bool turned_away = t->end == TRY_BUSY || t->end == TRY_STARTING;
+	return (uint64_t)CONNECT_MS << MIN(r->n_unsent / MAX(r->n_endpoints, 1), 3);
+}
+
+/* Count a refusal of the token. Returns whether to give that token up: two nodes have refused it,
+ * no other node is found, or the token before it can stand in. */
+static bool count_refusal(struct retry *r, const struct try_report *t)
+{
+	const bool is_second = t->node != 0 && r->refuser != 0 && t->node != r->refuser;
+
+	r->refuser = t->node != 0 ? t->node : r->refuser;
+	r->n_refusals++;
+	return is_second || (t->token == TOKEN_SUCCESSOR && r->n_forbidden == 0) ||
+	       r->n_refusals >= (t->token == TOKEN_ACCEPTED ? REFUSALS_MAX : UNTRIED_REFUSALS_MAX);
+}
+
+static void record(struct retry *r, const struct try_report *t, bool is_forbidden)
+{
+	const bool answered = t->end == TRY_ANSWERED || is_forbidden;
+	const bool turned_away =
+		t->end == TRY_BUSY || t->end == TRY_STARTING || t->end == TRY_BAD_TOKEN;
 
 	ASSERT(r->class != ROUTE_ONCE || !r->in_doubt);
 	r->repeated |= t->sent_twice || (r->in_doubt && t->sent);
 	r->in_doubt |= t->sent_twice || (t->sent && !answered && !turned_away);
 	r->n_slow += t->end == TRY_SLOW;
+	r->n_unsent += !t->sent;
 	if (answered) {
 		r->result = CALL_ANSWERED;
 	} else {
@@ -72,13 +97,21 @@ static enum retry_step bridge(struct retry *r, const struct try_report *t)
 {
 	const uint64_t spent_ms = t->now_ms - r->began_ms;
 	/* A URL may name a port with another protocol, or another site. */
-	const bool is_node = (r->n_urls != 1 && t->reached) || t->speaks_http || !t->in_outage;
+	const bool is_node = (r->n_endpoints != 1 && t->reached) || t->speaks_http || !t->in_outage;
 
 	if (t->end == TRY_KILLED && !t->in_outage) {
 		return RETRY_AFTER_PAUSE;
 	}
 	if (t->end == TRY_STARTING && r->call->grants && spent_ms < STARTS_MS) {
 		return RETRY_AFTER_PAUSE;
+	}
+	if (t->end == TRY_TIMED_OUT && !t->sent && r->n_endpoints > 0 &&
+		spent_ms < CALL_PATIENCE_MS) {
+		return RETRY_AFTER_PAUSE; /* the network may only be slow */
+	}
+	/* A node without a session has done nothing, so another node may get any request. */
+	if (t->end == TRY_STARTING && r->n_endpoints > 0) {
+		return ++r->n_unavailable < UNAVAILABLE_MAX ? RETRY_IF_HEALTHY : RETRY_END;
 	}
 	if (!is_worth_repeating(r) || spent_ms >= CALL_PATIENCE_MS || t->end == TRY_BUSY ||
 		t->end == TRY_STOPPED || t->end == TRY_TIMED_OUT) {
@@ -93,21 +126,25 @@ static enum retry_step bridge(struct retry *r, const struct try_report *t)
 enum retry_step retry_decide(struct retry *r, const struct try_report *t)
 {
 	const struct call *call = r->call;
+	const bool is_forbidden =
+		t->end == TRY_FORBIDDEN || (t->end == TRY_BAD_TOKEN && count_refusal(r, t));
 
-	record(r, t);
+	record(r, t, is_forbidden);
 	if (t->end == TRY_ANSWERED || t->end == TRY_CUT || t->now_ms >= r->deadline_ms ||
 		(r->class == ROUTE_ONCE && r->in_doubt)) {
 		return RETRY_END;
 	}
-	if (t->end == TRY_FORBIDDEN) {
+	if (is_forbidden) {
+		r->n_refusals = 0;
+		r->refuser = 0;
 		return ++r->n_forbidden < TOKENS_MAX ? RETRY_IF_NEW_TOKEN : RETRY_END;
 	}
-	if (!r->reconnected && (t->end == TRY_UNTRUSTED || (!t->sent && r->n_urls > 1))) {
-		r->reconnected =
-			true; /* with the authority as its file has it now, or to another node */
+	if (!r->reconnected && t->end == TRY_UNTRUSTED) {
+		r->reconnected = true; /* with the authority as its file has it now */
 		return RETRY_NOW;
 	}
-	if (t->end == TRY_SLOW) {
+	if (t->end == TRY_SLOW || t->end == TRY_BAD_TOKEN ||
+		(!t->sent && r->n_unsent < r->n_endpoints)) {
 		return RETRY_NOW;
 	}
 	/* A try without time would only hide the reason of this failure. */

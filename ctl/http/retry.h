@@ -4,22 +4,26 @@
  * Always true:
  *   - a request is not repeated after its deadline;
  *   - a request of the class ROUTE_ONCE gets no further try after one that may have taken effect;
- *   - the result is CALL_NOT_SENT only if no try can have taken effect.
+ *   - the result is CALL_NOT_SENT only if no try can have taken effect;
+ *   - one refusal of a token that has worked is no answer: that node's tokens may be out of date.
  */
 #ifndef COORDFS_CTL_HTTP_RETRY_H
 #define COORDFS_CTL_HTTP_RETRY_H
 
 #include "common/routes.h"
 #include "ctl/http/call.h"
+#include "ctl/http/url_credentials.h"
 
 /* An election or a restart is usually over before it counts as an outage. Arbitrary. */
 #define OUTAGE_MS 2000u
 #define RETRY_PAUSE_MS 200u /* between tries while a node is unavailable; arbitrary */
 #define RETRY_SLOW_MS 3000u /* of the first try, and doubled for each further one; arbitrary */
+#define RETRY_BRISK_MS 750u /* call.slow_ms if a finished job depends on the call; arbitrary */
 
 enum try_end {
 	TRY_ANSWERED,
-	TRY_FORBIDDEN,   /* 401 or 403 */
+	TRY_FORBIDDEN,   /* 401 or 403, which any node would give */
+	TRY_BAD_TOKEN,   /* 401 or 403 for a token that other nodes may accept */
 	TRY_BUSY,        /* 503: too many other requests wait */
 	TRY_STARTING,    /* 503: the node has no session yet */
 	TRY_UNAVAILABLE, /* any other 503 of a node */
@@ -41,13 +45,15 @@ struct try_report {
 	bool speaks_http; /* a node or a proxy has answered any */
 	bool in_outage;   /* all tries have failed for OUTAGE_MS */
 	uint64_t now_ms;
+	uint64_t node; /* that has answered; 0: not known */
+	enum token_standing token;
 };
 
 /* One call. Initialise the fields up to `deadline_ms`, and the rest with zeros. */
 struct retry {
 	const struct call *call; /* borrowed */
 	enum route_class class;
-	size_t n_urls; /* 0: the client uses a socket */
+	size_t n_endpoints; /* 0: the client uses a socket. It may change between tries */
 	uint64_t began_ms;
 	uint64_t deadline_ms;
 
@@ -55,7 +61,10 @@ struct retry {
 	bool in_doubt;           /* a try without an answer may have taken effect */
 	bool repeated;           /* a node may have got a further one */
 	bool reconnected;
-	unsigned n_forbidden, n_unavailable, n_slow;
+	unsigned n_forbidden, n_unavailable, n_slow, n_unsent;
+	unsigned n_refusals; /* of the present token, which the next try must have unless this is 0
+			      */
+	uint64_t refuser;    /* a node that has refused it; 0: none is known */
 };
 
 enum retry_step {
@@ -70,6 +79,8 @@ enum route_class retry_class(const struct call *call);
 /* Record a try, and say what follows it. */
 enum retry_step retry_decide(struct retry *r, const struct try_report *t);
 uint64_t retry_pause_ms(const struct call *call);
+/* The time that the next try has to find its host and to connect. */
+uint64_t retry_connect_ms(const struct retry *r);
 /* How long after its wait the next try, which then has `limit_ms` left, is given up if another node
  * is healthy; 0: never. */
 uint64_t retry_slow_ms(const struct retry *r, uint64_t limit_ms);

@@ -12,6 +12,7 @@
 #include "include/coordfs/cluster_time.h"
 #include "ctl/http/cluster_time.h"
 #include "ctl/ctl.h"
+#include "ctl/http/retry.h"
 #include "ctl/locks/record.h"
 #include "ctl/locks/record_edit.h"
 #include "ctl/run/signals.h"
@@ -45,7 +46,7 @@ static struct answer ask(
 	const struct once *o, struct client *c, const char *path, cJSON *body, uint64_t until_ms)
 {
 	return CALL(c, path, body, .is_idempotent = true, .deadline_ms = until_ms,
-		.no_pause = !o->grant->caller.has_lease);
+		.slow_ms = RETRY_BRISK_MS, .no_pause = !o->grant->caller.has_lease);
 }
 
 static enum step step_of(const struct once *o, const struct answer *a, const char *verb)
@@ -79,6 +80,7 @@ static enum step update(const struct once *o, struct client *c, uint64_t until_m
 	e.call = (struct call){.body = body_of(o, ""),
 		.is_idempotent = true,
 		.deadline_ms = until_ms,
+		.slow_ms = RETRY_BRISK_MS,
 		.no_pause = !o->grant->caller.has_lease};
 	e.dir_mode = "1777"; /* for the jobs of all users */
 	if (!record_edit(c, &e, ret_answer)) {

@@ -368,7 +368,7 @@ struct answer message_end(struct client *c, const char *path, cJSON *body)
 	}
 	a = CALL(c, path, body,
 		.deadline_ms = call_in(is_large ? CALL_PATIENCE_MS : LEASED_END_MAX_MS),
-		.persist_until_ms = CALL_NEVER);
+		.slow_ms = is_large ? 0 : RETRY_BRISK_MS, .persist_until_ms = CALL_NEVER);
 	if (a.repeated && answer_says(&a, "not_held") &&
 		(ctl_is(a.json, "done") || strcmp(path, "/queue/ack") != 0)) {
 		a.status = 200;

@@ -9,7 +9,7 @@
 
 #include "common/base64.h"
 #include "ctl/ctl.h"
-#include "ctl/http/token_file.h"
+#include "ctl/run/hedge.h"
 #include "ctl/queues/message.h"
 #include "ctl/queues/pool.h"
 #include "ctl/run/lease.h"
@@ -43,6 +43,20 @@ static void print_message(FILE *out, const struct ctl *ctl, const struct message
 	}
 }
 
+/* Returns whether the next renewal can wait. The acknowledgement reports a loss. */
+static bool renew(struct client *c, const struct ctl *ctl, const struct message *m)
+{
+	static struct hedge *hedge;
+	CLEANUP(answer_fini) struct answer a = {0};
+
+	if (m->lease_id[0] == '\0') {
+		a = lease_send(c, "/queue/renew", message_hold(m), ctl->ttl_ms / 2);
+		return true;
+	}
+	hedge = hedge != NULL ? hedge : hedge_new(ctl->socket, "/queue/renew");
+	return hedge_renew(hedge, message_hold(m), ctl->ttl_ms, &a) && a.result == CALL_ANSWERED;
+}
+
 /* Write the message to standard output, and renew it while the reader is slow. A pipe that is
  * writable takes PIPE_BUF bytes at once. Returns whether all is written. */
 static bool deliver(struct client *c, const struct ctl *ctl, const struct message *m)
@@ -65,11 +79,7 @@ static bool deliver(struct client *c, const struct ctl *ctl, const struct messag
 		struct pollfd room = {.fd = STDOUT_FILENO, .events = POLLOUT};
 
 		if (ctl_left_ms(renew_ms) == 0) {
-			struct answer a =
-				lease_send(c, "/queue/renew", message_hold(m), ctl->ttl_ms / 2);
-
-			answer_fini(&a); /* the acknowledgement reports a loss */
-			renew_ms = call_in(every_ms);
+			renew_ms = call_in(renew(c, ctl, m) ? every_ms : HOLD_RETRY_MS);
 		}
 		if (poll(&room, 1, (int)ctl_left_ms(renew_ms)) > 0) {
 			const ssize_t n =
@@ -218,9 +228,6 @@ int ctl_queue_run(const struct ctl *ctl)
 	}
 	when_check_program(ctl);
 	warn_of_mount(ctl);
-	if (client_is_url(ctl->socket)) {
-		free(token_file_get()); /* only one worker could read a pipe */
-	}
 	if (pool_fork(ctl->jobs, ctl->timeout_ms == CTL_UNSET, &member, &status)) {
 		status = worker_run(ctl, &request, &member);
 	}

@@ -13,8 +13,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "ctl/http/client.h"
-#include "include/coordfs/shell_word.h"
+#include "ctl/advice.h"
 #include "ctl/queues/message.h"
 
 #define RANGES_SHOWN_MAX 3u /* arbitrary */
@@ -139,48 +138,20 @@ static void on_interrupt(int sig)
 
 /* --- the command ----------------------------------------------------------------------- */
 
-/* Print a blank and the text, quoted for a shell. */
-static void print_word(FILE *f, const char *text)
-{
-	CLEANUP(freep) char *word = shell_word(text);
-
-	(void)fprintf(f, " %s", word);
-}
-
-static void print_option(FILE *f, const char *name, const char *value)
-{
-	if (value != NULL) {
-		print_word(f, name);
-		print_word(f, value);
-	}
-}
-
 static char *command_of(const struct ctl *ctl, uint64_t serial)
 {
-	const bool is_url = client_is_url(ctl->socket);
 	char *text = NULL;
 	size_t len;
 	FILE *f = open_memstream(&text, &len);
 
 	NEED_MEMORY(f != NULL);
-	(void)fputs("coordctl", f);
-	if (ctl->names_node) {
-		print_option(f, is_url ? "--url" : "--socket", ctl->socket);
-	} else {
-		print_option(f, "--cluster",
-			ctl->cluster != NULL ? ctl->cluster : getenv("COORDFS_CLUSTER"));
-	}
-	if (is_url) {
-		print_option(f, "--ca", getenv(CTL_CA));
-		print_option(f, "--token-file", getenv(CTL_TOKEN));
-	}
+	advice_begin(f, ctl);
 	(void)fprintf(
 		f, "%s queue wait%s", ctl->json ? " --json" : "", ctl->results ? " --results" : "");
 	if (serial != 0) {
 		(void)fprintf(f, " --serial %" PRIu64, serial);
 	}
-	(void)fputs(ctl->operands[0][0] == '-' ? " --" : "", f);
-	print_word(f, ctl->operands[0]);
+	advice_operand(f, ctl->operands[0]);
 	NEED_MEMORY(fclose(f) == 0);
 	return text;
 }
@@ -197,7 +168,7 @@ static void choose_file(void)
 	NEED_MEMORY(asprintf(&resume.file, "%s/%.16s.ids",
 			    dir != NULL && dir[0] == '/' ? dir : "/var/tmp", id) >= 0);
 	(void)fputs(" - <", f);
-	print_word(f, resume.file);
+	advice_word(f, resume.file);
 	NEED_MEMORY(fclose(f) == 0);
 }
 

@@ -6,12 +6,14 @@
 #include <errno.h>
 #include <poll.h>
 #include <sys/eventfd.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include "ctl/ctl.h"
 #include "ctl/http/starting.h"
+#include "ctl/run/hedge.h"
 #include "ctl/run/signals.h"
-
-#define TRY_MIN_MS 400u /* for a renewal that any node can serve; arbitrary */
 
 struct lease_deadlines lease_deadlines(struct lease *l)
 {
@@ -25,19 +27,63 @@ struct lease_deadlines lease_deadlines(struct lease *l)
 
 /* --- renewing -------------------------------------------------------------------------- */
 
-/* Returns the error of the request, as in struct answer. */
-static int renew(struct lease *l, struct client *c, uint64_t limit_ms)
+static void note_renewal(struct lease *l, const struct answer *a)
 {
-	const uint64_t asked_ms = ctl_now_ms();
+	(void)pthread_mutex_lock(&l->mutex);
+	hold_renewed(&l->hold, a, (struct hold_times){a->asked_ms, ctl_now_ms()});
+	(void)pthread_mutex_unlock(&l->mutex);
+}
+
+static void renew(struct lease *l, struct client *c, uint64_t limit_ms)
+{
 	CLEANUP(answer_fini)
 	struct answer a = CALL(c, l->request.path, l->request.new_body(l->request.arg),
 		.deadline_ms = CALL_NEVER, .try_ms = MAX(limit_ms, 1), .no_pause = true);
 
 	l->connection = client_fd(c);
-	(void)pthread_mutex_lock(&l->mutex);
-	hold_renewed(&l->hold, &a, (struct hold_times){asked_ms, ctl_now_ms()});
-	(void)pthread_mutex_unlock(&l->mutex);
-	return a.error;
+	note_renewal(l, &a);
+}
+
+static void renew_at_any_node(struct lease *l, struct hedge *h)
+{
+	const uint64_t lease_ms = l->hold.longest_ms != 0 ? l->hold.longest_ms : l->request.ttl_ms;
+	CLEANUP(answer_fini) struct answer a = {0};
+
+	l->connection = -1;
+	if (hedge_renew(h, l->request.new_body(l->request.arg), lease_ms, &a)) {
+		note_renewal(l, &a);
+	}
+}
+
+/* Renew until a node answers, or a signal asks coordctl to end. This process will fork a keeper,
+ * which must inherit no lock of another thread. So the threads of the hedge run in a child. */
+static void renew_in_child(struct lease *l, uint64_t until_ms)
+{
+	struct hold *result = ctl_shared(sizeof *result);
+	const pid_t parent = getpid();
+	const pid_t child = fork();
+	int status = -1;
+
+	if (child == 0) {
+		struct hedge *h = hedge_new(l->node, l->request.path);
+
+		while (l->hold.unanswered && getppid() == parent && ctl_now_ms() < until_ms) {
+			(void)poll(NULL, 0, (int)ctl_left_ms(l->hold.renew_ms));
+			renew_at_any_node(l, h);
+		}
+		*result = l->hold;
+		_exit(0);
+	}
+	while (child > 0 && waitpid(child, &status, WNOHANG) == 0) {
+		if (signals_pending_stop() != 0) {
+			(void)kill(child, SIGKILL); /* cannot fail before it is reaped */
+		}
+		(void)poll(NULL, 0, HOLD_RETRY_MS);
+	}
+	if (status == 0) {
+		l->hold = *result;
+	}
+	(void)munmap(result, sizeof *result); /* cannot fail */
 }
 
 bool lease_init(struct lease *l, const struct lease_request *request, struct client *c)
@@ -51,7 +97,10 @@ bool lease_init(struct lease *l, const struct lease_request *request, struct cli
 		.hold = *request->granted};
 	while (signals_pending_stop() == 0 && ctl_now_ms() < until_ms &&
 		l->hold.state == HOLD_HELD) {
-		(void)renew(l, c, request->ttl_ms / (l->hold.owner == HOLD_BY_CLIENT ? 1 : 4));
+		renew(l, c, request->ttl_ms / (l->hold.owner == HOLD_BY_CLIENT ? 1 : 4));
+		if (l->hold.unanswered && l->hold.owner != HOLD_BY_CLIENT) {
+			renew_in_child(l, until_ms);
+		}
 		if (hold_begin_run(&l->hold, ctl_now_ms())) {
 			return true;
 		}
@@ -68,28 +117,6 @@ static void wait_for_turn(const struct lease *l)
 	if (poll(&closed, 1, (int)ctl_left_ms(l->hold.renew_ms)) > 0) {
 		(void)poll(NULL, 0,
 			HOLD_RETRY_MS); /* a crowded node closes every connection at once */
-	}
-}
-
-/* Behind a proxy, any try may meet a node that does not answer, so many tries must fit into a
- * lease. They are as short as the measured answers allow, and grow while none is answered. */
-struct tries {
-	uint64_t next_ms;
-	uint64_t least_ms; /* has room for a new connection; 0: no answer has come yet */
-};
-
-static void renew_at_any_node(struct lease *l, struct client *c, struct tries *t)
-{
-	const uint64_t asked_ms = ctl_now_ms();
-	const uint64_t limit_ms = MIN(t->next_ms, MAX(l->hold.longest_ms / 6, HOLD_RETRY_MS));
-	const int error = renew(l, c, limit_ms);
-	const uint64_t took_ms = ctl_now_ms() - asked_ms;
-
-	if (error == -ETIMEDOUT) {
-		t->next_ms = limit_ms + limit_ms / 3;
-	} else if (error == 0) {
-		t->least_ms = t->least_ms != 0 ? t->least_ms : MAX(TRY_MIN_MS, 4 * took_ms);
-		t->next_ms = MAX(t->least_ms, 2 * took_ms);
 	}
 }
 
@@ -139,15 +166,16 @@ static void *keep(void *arg)
 {
 	struct lease *l = arg;
 	struct client *c = NULL;
-	struct tries tries = {.next_ms = UINT64_MAX};
+	struct hedge *h = NULL;
 
 	while (l->hold.state != HOLD_LOST) {
-		wait_for_turn(l);
-		c = c != NULL ? c : client_new(l->node); /* most jobs of a worker end before this */
+		wait_for_turn(l); /* most jobs of a worker end before this does */
 		if (l->hold.owner != HOLD_BY_CLIENT) {
-			renew_at_any_node(l, c, &tries);
+			h = h != NULL ? h : hedge_new(l->node, l->request.path);
+			renew_at_any_node(l, h);
 		} else {
-			(void)renew(l, c, MAX(l->hold.longest_ms / 4, HOLD_RETRY_MS));
+			c = c != NULL ? c : client_new(l->node);
+			renew(l, c, MAX(l->hold.longest_ms / 4, HOLD_RETRY_MS));
 			begin_watching_start(l);
 		}
 		(void)eventfd_write(l->changed, 1); /* the counter cannot overflow */

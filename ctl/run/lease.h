@@ -3,8 +3,7 @@
  *
  * A coordd that takes over answers no request, but extends the lease through its start socket.
  *
- * A lease of the cluster outlives each node. Its requests get less time, so that several nodes can
- * be asked before SIGTERM.
+ * A lease of the cluster outlives each node. Its renewals are hedged: see hedge.h.
  */
 #ifndef COORDFS_CTL_RUN_LEASE_H
 #define COORDFS_CTL_RUN_LEASE_H

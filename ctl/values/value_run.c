@@ -17,6 +17,7 @@
 
 #include "ctl/ctl.h"
 #include "ctl/run/caller.h"
+#include "ctl/run/hedge.h"
 #include "ctl/run/run.h"
 #include "ctl/run/signals.h"
 #include "ctl/values/check.h"
@@ -32,6 +33,7 @@ struct registration {
 	struct caller caller;
 	struct hold hold;
 	struct client *client; /* owned */
+	struct hedge *hedge;   /* for the renewals of a lease of the cluster */
 	bool written;          /* the value was written once: from then on, it replaces no other */
 	bool refused;          /* the last write was refused, and a message has said why */
 };
@@ -65,6 +67,7 @@ static bool hold(struct registration *r)
 	CLEANUP(answer_fini) struct answer a = ask_to_hold(r, ASK_MAX_MS);
 	bool refused;
 
+	hedge_forget(r->hedge);
 	if (a.result != CALL_ANSWERED) {
 		return false;
 	}
@@ -77,27 +80,26 @@ static bool hold(struct registration *r)
 	return answer_says(&a, "stale");
 }
 
-/* Returns the time until the next renewal. Any node serves a lease of the cluster, so its renewal
- * does not wait long for a node that hangs. */
+/* Returns the time until the next renewal. */
 static uint64_t renew(struct registration *r)
 {
-	const uint64_t ttl_ms = r->ctl->ttl_ms;
-	const uint64_t limit_ms =
-		r->caller.has_lease ? MIN(MAX(ttl_ms / 8, RETRY_MS), ASK_MAX_MS) : ASK_MAX_MS;
-	const uint64_t pause_ms = MIN(ttl_ms / 4, RENEW_MAX_MS);
-	const uint64_t asked_ms = ctl_now_ms();
-	CLEANUP(answer_fini)
-	struct answer a =
-		CALL(r->client, "/cache/renew", body_of(r), .try_ms = limit_ms, .no_pause = true);
+	const uint64_t pause_ms = MIN(r->ctl->ttl_ms / 4, RENEW_MAX_MS);
+	CLEANUP(answer_fini) struct answer a = {0};
 
-	hold_renewed(&r->hold, &a, (struct hold_times){asked_ms, ctl_now_ms()});
+	if (!r->caller.has_lease) {
+		a = CALL(r->client, "/cache/renew", body_of(r), .try_ms = ASK_MAX_MS,
+			.no_pause = true);
+	} else if (!hedge_renew(r->hedge, body_of(r), r->ctl->ttl_ms, &a)) {
+		return 0;
+	}
+	hold_renewed(&r->hold, &a, (struct hold_times){a.asked_ms, ctl_now_ms()});
 	if (a.result != CALL_ANSWERED) {
 		return r->caller.has_lease ? MIN(pause_ms, RETRY_MS) : pause_ms;
 	}
 	if (r->hold.state != HOLD_HELD && hold(r)) {
 		return MIN(pause_ms, STANDBY_MS);
 	}
-	return pause_ms;
+	return ctl_left_ms(a.asked_ms + pause_ms);
 }
 
 /* If this fails, the lease runs out. */
@@ -120,6 +122,7 @@ static _Noreturn void keep(struct registration *r, int link)
 	struct check check = ctl->check != NULL ? check_start(ctl) : (struct check){.changes = -1};
 
 	r->client = client_new(ctl->socket);
+	r->hedge = hedge_new(ctl->socket, "/cache/renew");
 	for (bool healthy = ctl->check == NULL;;) {
 		struct pollfd fds[] = {{link, POLLIN, 0}, {check.changes, POLLIN, 0}};
 
@@ -131,6 +134,7 @@ static _Noreturn void keep(struct registration *r, int link)
 			healthy = check_is_healthy(&check);
 			if (!healthy) {
 				release(r);
+				hedge_forget(r->hedge);
 			}
 		}
 	}

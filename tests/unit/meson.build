@@ -124,7 +124,7 @@ unit_tests = [
   ['input/cron_state', 'ctl'],
   ['input/hold', 'ctl'],
   ['input/retry', 'ctl'],
-  ['input/last_address', 'ctl'],
+  ['input/endpoints', 'ctl', ['-Wl,--wrap=getaddrinfo,--wrap=freeaddrinfo,--wrap=clock_gettime']],
   ['input/crontab', 'ctl'],
   ['input/period', 'core', [], ['../../ctl/locks/period.c']],
   ['input/quantity', 'core'],

@@ -472,7 +472,6 @@ an_older_client_works_with_share_and_beside_limits() {
 
 is_followed() { [ "$(grep -c "^/lock/renew .* the-secret-token-of-$1$" requests)" -ge 2 ]; } # WHO
 
-# The first renewal that is refused for good is the last.
 coordctl_follows_its_token_file_and_takes_a_refusal_for_a_loss() {
 	local runner proxy who
 	in_new_dir
@@ -495,7 +494,7 @@ coordctl_follows_its_token_file_and_takes_a_refusal_for_a_loss() {
 	use_tokens
 	: >requests
 	expect_status 125 wait $runner
-	[ "$(matching_lines -c '^/lock/renew ' requests)" -le 3 ] # the tries of one renewal: new, old, new
+	[ "$(matching_lines -c '^/lock/renew ' requests)" -ge 16 ] # another node behind the proxy might know the token
 	kill $proxy
 }
 

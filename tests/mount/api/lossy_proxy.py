@@ -37,6 +37,8 @@ class Request(http.server.BaseHTTPRequestHandler):
             status, text = 502, b"Bad Gateway"
         self.send_response(status)
         self.send_header("Content-Length", len(text))
+        if sender := answer.getheader("Coordfs-Node"):
+            self.send_header("Coordfs-Node", sender)
         self.end_headers()
         self.wfile.write(text)
 
