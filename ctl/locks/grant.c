@@ -6,6 +6,7 @@
  * its place between them. A lease that the user has named joins the wait queue only once, so that a
  * release by another command ends the wait.
  */
+#include <errno.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -73,6 +74,10 @@ struct answer grant_release(const struct grant *g, struct client *c, grant_send_
 		}
 		answer_fini(&renewal);
 		renewal = send(c, "/lock/renew", grant_body(g)); /* the grant may have come first */
+		if (renewal.result != CALL_ANSWERED) {
+			answer_fini(&a);
+			return (struct answer){CALL_UNKNOWN, .error = -ETIMEDOUT};
+		}
 		if (grant_row(&renewal, g->name) == NULL) {
 			return a;
 		}
@@ -93,21 +98,21 @@ static struct answer send_briefly(struct client *c, const char *path, cJSON *bod
 	return lease_send(c, path, body, RELEASE_MAX_MS);
 }
 
-void grant_let_go(const struct grant *g, struct client *c)
+bool grant_let_go(const struct grant *g, struct client *c)
 {
 	CLEANUP(answer_fini) struct answer a = {0};
 
 	switch (hold_debt(&g->hold)) {
 	case HOLD_NOTHING:
-		break;
+		return true;
 	case HOLD_END_LEASE:
-		caller_end(&g->caller, c);
-		break;
+		return caller_end(&g->caller, c);
 	case HOLD_RELEASE:
 		a = g->caller.has_lease ? grant_release(g, c, send_briefly)
 					: send_briefly(c, "/lock/release", release_body(g));
 		break;
 	}
+	return a.status == 200 || answer_says(&a, "not_held");
 }
 
 /* --- acquire --------------------------------------------------------------------------- */
@@ -152,23 +157,30 @@ static cJSON *acquire_body(const struct grant *g)
 	return body;
 }
 
-/* Ask once, through outages until `end_ms`. `waits`: the node may wait for a part of that time. */
+/* A call that is repeated through outages until `end_ms`. */
+static struct call call_of(const struct grant *g, const char *path, cJSON *body, uint64_t end_ms)
+{
+	return (struct call){path, body, .deadline_ms = g->timeout_ms != 0 ? CALL_NEVER : 0,
+		.try_ms = CALL_PATIENCE_MS, .persist_until_ms = end_ms, .needs_contact = true,
+		.grants = true};
+}
+
+/* Ask once. `waits`: the node may wait for a part of the time until `end_ms`. */
 static struct answer ask(const struct grant *g, struct client *c, uint64_t end_ms, bool waits)
 {
-	struct call call = {"/lock/acquire", acquire_body(g),
-		.deadline_ms = g->timeout_ms != 0 ? CALL_NEVER : 0, .try_ms = CALL_PATIENCE_MS,
-		.wait_until_ms = waits ? end_ms : 0, .persist_until_ms = end_ms,
-		.needs_contact = true, .grants = true};
+	struct call call = call_of(g, "/lock/acquire", acquire_body(g), end_ms);
+	const bool joins = g->shares_lease && g->hold.state == HOLD_JOINING;
 
+	call.wait_until_ms = waits ? end_ms : 0;
 	/* No other node could answer a client, and -n does not wait for this one. */
 	call.only_once = !g->caller.has_lease && g->timeout_ms == 0;
 	if (g->caller.has_lease && waits) {
 		call.try_ms = g->ttl_ms == 0 ? SLICE_MAX_MS
 					     : MIN(MAX(g->ttl_ms / 4, SLICE_MIN_MS), SLICE_MAX_MS);
 		/* A repetition of the request that joins would undo a release, so it is brief. */
-		call.slice_ms = g->shares_lease && g->hold.state == HOLD_JOINING ? 1 : call.try_ms;
+		call.slice_ms = joins ? 1 : call.try_ms;
 	}
-	return client_call(c, &call);
+	return !waits || joins ? waiter_call(c, &call) : client_call(c, &call);
 }
 
 /* The answer names the slot of a counting lock: from here on, that is the lock. */
@@ -182,18 +194,15 @@ static void take_grant(struct grant *g, const struct answer *a)
 }
 
 /* End the process after a request that has failed. The waiter gives back what is left. */
-static _Noreturn void fail(
-	const struct grant *g, struct client *c, struct waiter *w, const struct answer *a)
+static _Noreturn void fail(const struct grant *g, struct client *c, const struct answer *a)
 {
 	if (hold_debt(&g->hold) == HOLD_NOTHING) {
-		waiter_dismiss(w);
+		waiter_dismiss();
 	} else {
-		waiter_begin(w, g);
+		waiter_begin(g);
 	}
 	if (g->shares_lease && g->hold.state != HOLD_FREE) {
-		ctl_progress("the lease %s may still get the lock: 'coordctl lock release' "
-			     "prevents that",
-			g->caller.id);
+		(void)fputs(g->release_advice, stderr);
 	}
 	client_need_status(c, a);
 	if (answer_says(a, "not_held")) {
@@ -204,10 +213,10 @@ static _Noreturn void fail(
 	ctl_fail(CTL_FAILED, "%s: %s", g->name, answer_message(a));
 }
 
-static bool wait_for_lock(struct grant *g, struct client *c, struct waiter *w, uint64_t end_ms)
+static bool wait_for_lock(struct grant *g, struct client *c, uint64_t end_ms)
 {
 	for (bool waits = !g->caller.has_lease && !isatty(STDERR_FILENO);; waits = true) {
-		const bool is_last = ctl_left_ms(end_ms) == 0;
+		const bool is_last = waits ? ctl_left_ms(end_ms) == 0 : g->timeout_ms == 0;
 		CLEANUP(answer_fini) struct answer a = ask(g, c, end_ms, waits && !is_last);
 		/* Nobody else ends a lease of our own, so it has expired, as during a pause. When
 		 * the time is over, a lost place no longer matters. */
@@ -219,7 +228,7 @@ static bool wait_for_lock(struct grant *g, struct client *c, struct waiter *w, u
 			return true;
 		}
 		if (a.status != 200 && !(answer_says(&a, "not_held") && may_be_gone)) {
-			fail(g, c, w, &a);
+			fail(g, c, &a);
 		}
 		if (is_last) {
 			return false;
@@ -229,15 +238,26 @@ static bool wait_for_lock(struct grant *g, struct client *c, struct waiter *w, u
 		}
 		hold_join(&g->hold);
 		if (hold_debt(&g->hold) != HOLD_NOTHING) {
-			waiter_begin(w, g);
+			waiter_begin(g);
 		}
 	}
+}
+
+/* A named lease may have the lock already, for a program that relies on it. */
+static bool is_held_already(const struct grant *g, struct client *c, uint64_t end_ms)
+{
+	const struct call call = call_of(g, "/lock/renew", grant_body(g), end_ms);
+	CLEANUP(answer_fini) struct answer a = client_call(c, &call);
+
+	if (a.result != CALL_ANSWERED) {
+		fail(g, c, &a);
+	}
+	return grant_row(&a, g->name) != NULL;
 }
 
 bool grant_acquire(struct grant *g, struct client *c)
 {
 	const uint64_t end_ms = call_in(g->timeout_ms);
-	struct waiter w = {0};
 	bool granted;
 
 	hold_init(&g->hold, HOLD_LOCK,
@@ -246,14 +266,21 @@ bool grant_acquire(struct grant *g, struct client *c)
 	if (g->max > 0) {
 		slots_warn(c, g->name, g->max);
 	}
-	granted = wait_for_lock(g, c, &w, end_ms);
+	if (g->lasts && !(g->shares_lease && is_held_already(g, c, end_ms))) {
+		waiter_begin(g);
+	}
+	granted = wait_for_lock(g, c, end_ms);
 	if (!granted) {
 		if (g->conflict != CTL_OK) { /* otherwise it is no failure */
 			tell_holders(g, c, "");
 		}
-		grant_let_go(g, c);
+		if (!grant_let_go(g, c) && g->lasts) {
+			(void)fputs(g->release_advice, stderr);
+		}
 	}
-	waiter_dismiss(&w);
+	if (!granted || !g->lasts) {
+		waiter_dismiss();
+	}
 	client_end_at(c, CALL_NEVER);
 	return granted;
 }

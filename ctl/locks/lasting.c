@@ -4,8 +4,10 @@
  */
 #include <stdio.h>
 
+#include "ctl/advice.h"
 #include "ctl/ctl.h"
 #include "ctl/locks/grant.h"
+#include "ctl/locks/waiter.h"
 #include "ctl/table.h"
 
 /* The lease that --lease names. */
@@ -103,6 +105,26 @@ static void print_grant(const struct ctl *ctl, const struct grant *g, const stru
 	}
 }
 
+/* The text is never freed, because a signal may need it until the process ends. */
+static const char *release_advice(const struct ctl *ctl, const struct grant *g)
+{
+	static char *text;
+	size_t len;
+	FILE *f = open_memstream(&text, &len);
+
+	NEED_MEMORY(f != NULL);
+	(void)fputs("coordctl: the lease may hold the lock, or may still get it. To free the lock, "
+		    "run:\n  ",
+		f);
+	advice_begin(f, ctl);
+	(void)fputs(" lock release", f);
+	advice_option(f, "--lease", g->caller.id);
+	advice_operand(f, g->name);
+	(void)fputc('\n', f);
+	NEED_MEMORY(fclose(f) == 0);
+	return text;
+}
+
 /* Nobody else knows a new id, so such a lease gets its long ttl only when it has the lock. */
 int ctl_lock_acquire(const struct ctl *ctl)
 {
@@ -128,10 +150,12 @@ int ctl_lock_acquire(const struct ctl *ctl)
 		caller_choose(&g.caller, ctl->socket, NULL);
 		g.caller.has_lease = true;
 	}
+	g.release_advice = release_advice(ctl, &g);
 	c = client_new(ctl->socket);
 	if (!grant_acquire(&g, c)) {
 		return g.conflict;
 	}
+	ctl_at_failure(waiter_dismiss); /* a late release could hit the next try of a script */
 	ctl_progress("the lease %s may hold the lock", g.caller.id);
 	a = renew(ctl, c, &g.caller, !g.shares_lease);
 	if (grant_row(&a, g.name) == NULL) {
@@ -151,6 +175,7 @@ int ctl_lock_acquire(const struct ctl *ctl)
 	if (fflush(stdout) != 0 && !g.shares_lease) {
 		caller_end(&g.caller, c); /* ctl_end() reports the error */
 	}
+	waiter_dismiss();
 	return CTL_OK;
 }
 

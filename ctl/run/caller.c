@@ -46,12 +46,13 @@ enum hold_owner caller_owner(const struct caller *who)
 	return who->has_lease ? HOLD_BY_OWN_LEASE : HOLD_BY_CLIENT;
 }
 
-void caller_end(const struct caller *who, struct client *c)
+bool caller_end(const struct caller *who, struct client *c)
 {
-	if (who->has_lease) {
-		struct answer a =
-			lease_send(c, "/lease/end", body_with("lease_id", who->id), RELEASE_MAX_MS);
+	CLEANUP(answer_fini) struct answer a = {0};
 
-		answer_fini(&a);
+	if (!who->has_lease) {
+		return true;
 	}
+	a = lease_send(c, "/lease/end", body_with("lease_id", who->id), RELEASE_MAX_MS);
+	return a.status == 200 || answer_says(&a, "not_held");
 }

@@ -24,7 +24,8 @@ void caller_choose(struct caller *who, const char *node, const char *command);
 /* Add the id to the body of a request. Returns the body. */
 cJSON *caller_add(const struct caller *who, cJSON *body);
 enum hold_owner caller_owner(const struct caller *who);
-/* End the lease with all that it holds, if the caller has one. If this fails, the lease expires. */
-void caller_end(const struct caller *who, struct client *c);
+/* End the lease with all that it holds, if the caller has one. false: no node has confirmed that,
+ * so the lease may last until it expires. */
+bool caller_end(const struct caller *who, struct client *c);
 
 #endif

@@ -43,17 +43,21 @@ static void on_stop(int sig)
 	_exit(128 + sig);
 }
 
-void signals_act_as_init(void)
+void signals_on_stop(void (*handler)(int sig))
 {
-	if (getpid() != 1) {
-		return;
-	}
 	for (size_t i = 0; i < ARRAY_SIZE(passed_on); i++) {
 		if (signal_stops(passed_on[i]) && !is_ignored(passed_on[i])) {
-			(void)signal(passed_on[i], on_stop);
+			(void)signal(passed_on[i], handler);
 		}
 	}
-	reap_from_now_on();
+}
+
+void signals_act_as_init(void)
+{
+	if (getpid() == 1) {
+		signals_on_stop(on_stop);
+		reap_from_now_on();
+	}
 }
 
 static void on_user(int sig)

@@ -13,6 +13,8 @@
 
 /* Does the signal ask a program to end? */
 bool signal_stops(int sig);
+/* Handle those of these signals that are not ignored. */
+void signals_on_stop(void (*handler)(int sig));
 
 /* If this is the first process of a container: end on signals, for which the kernel has no default
  * action here, and reap orphans. */
