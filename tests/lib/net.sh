@@ -37,6 +37,16 @@ cut_off() { ip -n "$(host 0)" link set "port$1" down; }
 
 join_again() { ip -n "$(host 0)" link set "port$1" up; }
 
+# apart replace|del NODE: the node loses its packets to the other nodes, but not to the proxies; or that ends.
+apart() {
+	local other
+	for other in 1 2 3; do
+		[ "$other" != "$2" ] || continue
+		ip -n "$(host "$2")" neigh "$1" "$NET.$other" lladdr 02:00:00:00:00:99 dev eth0 nud permanent
+		ip -n "$(host "$other")" neigh "$1" "$NET.$2" lladdr 02:00:00:00:00:99 dev eth0 nud permanent
+	done
+}
+
 # net_run DIR NAMESPACE OPTION...: starts a coordd with the options that net_cluster_up was given.
 net_run() {
 	mkdir -p "$1"

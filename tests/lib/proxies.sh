@@ -19,11 +19,14 @@ need_proxies() { # PROGRAM...
 	done
 }
 
+with_addresses() { # HOST:PORT NODE...
+	sed -e "s|/etc/coordfs|$proxy_dir|" -e "s/:\?443 /$1 /" -e "s/n1:8081/$2/" -e "s/n2:8081/$3/" -e "s/n3:8081/$4/"
+}
+
 # of_the_manual LANGUAGE PORT NODE...: prints the block of that language, with the addresses and the files of the test.
 of_the_manual() {
 	sed -n "/^\`\`\`$1\$/,/^\`\`\`\$/p" "$SOURCE/docs/reference/proxies.md" |
-		sed -e '/^```/d' -e "s|/etc/coordfs|$proxy_dir|" -e "s/:\?443 /127.0.0.1:$2 /" \
-			-e "s/n1:8081/$3/" -e "s/n2:8081/$4/" -e "s/n3:8081/$5/"
+		sed '/^```/d' | with_addresses "127.0.0.1:$2" "${@:3}"
 }
 
 nginx-default() { # PORT NODE...
@@ -76,14 +79,16 @@ run_haproxy() { # FILE WITHOUT ITS SUFFIX
 # proxy_curl PROXY PATH [CURL-OPTION...]
 proxy_curl() { "${BESIDE_PROXIES[@]}" curl -s --cacert "$proxy_dir/proxy.pem" "${@:3}" "${proxy_url[$1]}$2"; }
 
+proxy_certify() { # ADDRESS
+	mkdir "$proxy_dir"
+	"$BUILD/coordctl" --socket "$cluster/node1/http.sock" ca >"$proxy_dir/ca.pem"
+	openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=proxy \
+		-addext "subjectAltName=IP:$1" -keyout "$proxy_dir/proxy.pem.key" -out "$proxy_dir/proxy.pem"
+}
+
 # proxy_start PROXY PORT NODE...: it runs until the case ends. A node is HOST:PORT.
 proxy_start() {
-	if [ ! -e "$proxy_dir" ]; then
-		mkdir "$proxy_dir"
-		"$BUILD/coordctl" --socket "$cluster/node1/http.sock" ca >"$proxy_dir/ca.pem"
-		openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=proxy \
-			-addext subjectAltName=IP:127.0.0.1 -keyout "$proxy_dir/proxy.pem.key" -out "$proxy_dir/proxy.pem"
-	fi
+	[ -e "$proxy_dir" ] || proxy_certify 127.0.0.1
 	case $1 in
 	*-default) proxy_url[$1]=http://127.0.0.1:$2 ;;
 	nginx-manual) proxy_url[$1]=https://127.0.0.1:$2/coordfs ;;

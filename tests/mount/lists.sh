@@ -20,7 +20,7 @@ RELEASE="containers debian_kernel manual package
 	filesystems newest_libfuse programs_npm publish site
 	delegation inotify_kills kill_steps supervisor upgrade_leased
 	api_crowd benchmarks cache_coherence many_waiters slow_link
-	store_cache store_queues proxies_faults"
+	store_cache store_queues proxies_faults bad_server_near bad_server_far"
 
 # Neither among the short nor the long tests: it has a word of its own.
 APART="kubernetes"
@@ -37,7 +37,7 @@ ON_CLIENTS="flock_basic queue_basic queue_results cache_durability"
 # Never under the sanitizers: they depend on the time that things take, or they install, measure, or start coordfs as users do or
 # very often.
 UNSANITIZED="api_crowd cache_coherence cache_pages cache_writeback delegation leader_kill many_waiters partition queue_failover queue_readers
-	queue_workers queue_idioms programs_languages discovery poor_network help_examples
+	queue_workers queue_idioms programs_languages discovery poor_network bad_server_near bad_server_far help_examples
 	archive benchmarks containers debian_kernel default_container helm_chart inotify_kills kill_steps manual mount_cluster no_mount newest_libfuse package publish readme_tour site supervisor_limits upgrade upgrade_leased"
 
 # Those of "quick", which use no program beyond the packages of the build.

@@ -12,16 +12,6 @@ TOKEN=a-token-for-the-proxies
 LEASE=$((25 + 5 * SLOW))s
 BESIDE_PROXIES=(nsenter "--net=/run/netns/$(host 0)")
 
-# apart replace|del NODE: the node loses its packets to the other nodes, but not to the proxies; or that ends.
-apart() {
-	local other
-	for other in 1 2 3; do
-		[ "$other" != "$2" ] || continue
-		ip -n "$(host "$2")" neigh "$1" "$NET.$other" lladdr 02:00:00:00:00:99 dev eth0 nud permanent
-		ip -n "$(host "$other")" neigh "$1" "$NET.$2" lladdr 02:00:00:00:00:99 dev eth0 nud permanent
-	done
-}
-
 # at NODE PATH [CURL-OPTION...]: prints the status of a request that no proxy passes on. The body goes to $work/answer.
 at() {
 	"${BESIDE_PROXIES[@]}" curl -s -m $((60 * SLOW)) -o "$work/answer" -w '%{http_code}' -H "Authorization: Bearer $TOKEN" \
