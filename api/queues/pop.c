@@ -182,6 +182,9 @@ static void answer_none(struct pop_request *p)
 	if (p->withheld.for_rate) {
 		json_bool(&j, "rate_limited", true);
 	}
+	if (p->withheld.due_in_ms != 0) {
+		json_seconds(&j, "due_in", p->withheld.due_in_ms);
+	}
 	api_answer(p->request, &j);
 	request_free(p);
 }

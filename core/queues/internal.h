@@ -643,6 +643,8 @@ enum rate_answer {
 
 /* May a message of this queue, which has a rate, be given now? */
 enum rate_answer rate_ask(struct node *n, struct owned_queue *o, const struct queue *q);
+/* The time until the interval after the last message ends; 0 if it has ended. */
+uint64_t rate_due_in_ms(const struct node *n, const struct owned_queue *o);
 /* It has been given. */
 void rate_count(const struct node *n, struct delivery *d, const struct queue *q);
 /* These three do nothing unless the delivery is among the `offers`. A worker has got the message;

@@ -112,6 +112,9 @@ static void note_withheld(
 	const struct queue *q = state_queue_of_serial(n->state, w->queue);
 
 	if (!w->only_retry && q != NULL && q->attr.rate != 0) {
+		if (!withheld->for_rate || w->due_in_ms < withheld->due_in_ms) {
+			withheld->due_in_ms = w->due_in_ms;
+		}
 		withheld->for_rate = true;
 	} else {
 		withheld->for_machine = true;

@@ -113,6 +113,11 @@ enum rate_answer rate_ask(struct node *n, struct owned_queue *o, const struct qu
 	return latest_ms < q->gives_until_ms ? RATE_ALLOWS : RATE_UNSURE;
 }
 
+uint64_t rate_due_in_ms(const struct node *n, const struct owned_queue *o)
+{
+	return o->rate.due.key - MIN(o->rate.due.key, n->now_ms);
+}
+
 void rate_count(const struct node *n, struct delivery *d, const struct queue *q)
 {
 	const struct view_peer *peer = sync_peer(n, d->key.node);

@@ -247,7 +247,7 @@ static enum step ask(struct intake *in, struct search *s, const struct open_queu
 	if (result == MESSAGE_UNANSWERED) {
 		return STEP_AGAIN;
 	}
-	if (result == MESSAGE_LIMITED || (result == MESSAGE_DELAYED && !in->once)) {
+	if (result == MESSAGE_DELAYED && !request.once) {
 		wait_for_retry(in, s);
 		return STEP_AGAIN;
 	}

@@ -20,7 +20,6 @@ struct intake {
 	struct client *client; /* borrowed */
 	struct message_request request;
 	struct pool_member pool;
-	bool once;
 	bool tried_all; /* has met a missing program again: takes nothing before a success */
 	struct intake_queue {
 		char name[CORE_NAME_MAX + sizeof CORE_QUEUE_DEAD];

@@ -4,6 +4,7 @@
 #include "ctl/queues/message.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -17,6 +18,7 @@
 /* These are arbitrary. */
 #define PLAIN_MS 10000u          /* until a worker asks for a lease again */
 #define PROXY_PATIENCE_MS 10000u /* behind a proxy, the next request reaches another node */
+#define RATE_WAIT_MS 2000u       /* with -n, so that a loop of pops empties a queue with a rate */
 #define LEASE_END_MAX_MS 1000u
 #define LEASED_END_MAX_MS 20000u /* for the end of a delivery, at whichever node */
 #define SESSION_MS 10000u        /* in which the cluster notices the death of a node */
@@ -254,11 +256,32 @@ static uint64_t tolerance_ms(const struct message_request *request, const struct
 	return request->command != NULL && a->status == 0 && a->error != -ETIMEDOUT ? OUTAGE_MS : 0;
 }
 
+/* 0: the node does not know when the rate allows the next message. */
+static uint64_t due_in_ms(const struct answer *a)
+{
+	const double seconds = ctl_number(a->json, "due_in");
+
+	return seconds > 0 && seconds < UINT32_MAX ? (uint64_t)(seconds * SECOND_MS) : 0;
+}
+
+static void report_rate(const char *queue, uint64_t due_ms)
+{
+	if (due_ms == 0) {
+		(void)fprintf(stderr, "coordctl: %s: the rate holds the next job back\n", queue);
+	} else {
+		(void)fprintf(stderr,
+			"coordctl: %s: the rate holds the next job back: it is due in %" PRIu64
+			" s\n",
+			queue, (due_ms + SECOND_MS - 1) / SECOND_MS);
+	}
+}
+
 /* A pop cannot be repeated: each round is a new request, after the last one is settled. */
 enum message_result message_pop(
 	struct client *c, const struct message_request *request, struct message *ret_message)
 {
-	const uint64_t end_ms = call_in(request->timeout_ms);
+	uint64_t end_ms = call_in(request->timeout_ms);
+	bool may_wait_for_rate = request->timeout_ms == 0;
 	uint64_t failed_ms = 0;
 
 	for (;;) {
@@ -299,8 +322,13 @@ enum message_result message_pop(
 		if (a.status == 404 && !request->quiet) {
 			tell_missing_once(c, request->queue);
 		}
-		if (left_ms == 0 && ctl_is(a.json, "rate_limited")) {
-			return MESSAGE_LIMITED;
+		if (request->once && left_ms == 0 && ctl_is(a.json, "rate_limited")) {
+			if (may_wait_for_rate && due_in_ms(&a) <= RATE_WAIT_MS) {
+				may_wait_for_rate = false;
+				end_ms = call_in(RATE_WAIT_MS);
+				continue;
+			}
+			report_rate(request->queue, due_in_ms(&a));
 		}
 		if (none && left_ms == 0) {
 			return ctl_number(a.json, "delayed") > 0 || is_in_doubt(c, request)

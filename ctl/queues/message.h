@@ -41,6 +41,7 @@ struct message_request {
 	uint64_t timeout_ms; /* UINT64_MAX: no limit */
 	uint64_t ttl_ms;
 	const char *command; /* of a job, for which the supervisor will hold the message; or NULL */
+	bool once;           /* the caller ends after this request */
 	bool quiet;          /* another worker of the pool says that the queue is missing */
 	struct message_taker *taker;    /* borrowed; NULL: the client uses a socket */
 	const _Atomic unsigned *n_jobs; /* borrowed: those that the pool runs; or NULL */
@@ -49,13 +50,12 @@ struct message_request {
 enum message_result {
 	MESSAGE_TAKEN,
 	MESSAGE_NONE,
-	MESSAGE_LIMITED,    /* none now, but one waits for the rate */
-	MESSAGE_DELAYED,    /* none now, but one waits for its retry, or may come back */
+	MESSAGE_DELAYED, /* none now, but one waits for its retry or the rate, or may come back */
 	MESSAGE_UNANSWERED, /* an outage, which ends no worker while its pool runs a job */
 };
 
 /* Wait for a message. While time is left, retry if the node is unavailable or the queue does not
- * exist yet. */
+ * exist yet. With `once` and no time at all, wait for a rate that allows a message soon. */
 enum message_result message_pop(
 	struct client *c, const struct message_request *request, struct message *ret_message);
 /* Make a taker for this address, or NULL for a socket. The caller frees it. */

@@ -19,8 +19,10 @@
 
 static struct message_request request_of(const struct ctl *ctl)
 {
-	return (struct message_request){
-		.queue = ctl->operands[0], .timeout_ms = ctl->timeout_ms, .ttl_ms = ctl->ttl_ms};
+	return (struct message_request){.queue = ctl->operands[0],
+		.timeout_ms = ctl->timeout_ms,
+		.ttl_ms = ctl->ttl_ms,
+		.once = ctl->once};
 }
 
 /* --- pop ------------------------------------------------------------------------------- */
@@ -121,22 +123,6 @@ static void acknowledge(struct client *c, const struct message *m)
 	}
 }
 
-/* A queue that waits for its rate is not empty. */
-static bool take(struct client *c, struct message_request *request, struct message *ret_message)
-{
-	enum message_result result = message_pop(c, request, ret_message);
-
-	if (result == MESSAGE_LIMITED && isatty(STDERR_FILENO)) {
-		(void)fprintf(stderr, "coordctl: %s: waiting for the rate\n", request->queue);
-	}
-	while (result == MESSAGE_LIMITED) {
-		client_end_at(c, CALL_NEVER);
-		request->timeout_ms = SECOND_MS; /* another worker may take the last message */
-		result = message_pop(c, request, ret_message);
-	}
-	return result == MESSAGE_TAKEN;
-}
-
 /* Acknowledge the message only after it was written. */
 int ctl_queue_pop(const struct ctl *ctl)
 {
@@ -150,8 +136,9 @@ int ctl_queue_pop(const struct ctl *ctl)
 			CTL_FAILED, "standard output is closed: to drop a message, use >/dev/null");
 	}
 	request.taker = taker;
+	request.once = true;
 	client_end_after(c, ctl->timeout_ms);
-	if (!take(c, &request, &m)) {
+	if (message_pop(c, &request, &m) != MESSAGE_TAKEN) {
 		return CTL_NO;
 	}
 	client_end_at(c, CALL_NEVER);

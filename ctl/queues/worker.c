@@ -505,7 +505,7 @@ int worker_run(const struct ctl *ctl, const struct message_request *request,
 
 	*w = (struct worker){.ctl = ctl,
 		.pid = getpid(),
-		.intake = {client_new(ctl->socket), *request, *pool, ctl->once},
+		.intake = {client_new(ctl->socket), *request, *pool},
 		.command = ctl->operands + 1,
 		.errors = stderr_copy_begin(true),
 		.output = ctl_shared(sizeof *w->output)};

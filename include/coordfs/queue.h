@@ -431,7 +431,8 @@ void core_pop_backdate(struct core_pop *pop, uint64_t waited_ms);
 /* Why a queue that is not empty has given no message. */
 struct core_withheld {
 	bool for_rate;
-	bool for_machine; /* a retry waits for another one */
+	bool for_machine;   /* a retry waits for another one */
+	uint64_t due_in_ms; /* until a rate allows a message; 0: unknown */
 };
 
 /* Right after core_queue_pop(): add to *withheld if the pop gets ST_BUSY. The pointer is borrowed

@@ -474,6 +474,28 @@ a_queue_that_waits_for_its_rate_is_not_empty() {
 	expect_status 1 ctl queue pop -n spaced
 }
 
+a_single_pop_does_not_wait_for_a_slow_rate() {
+	local name limit command
+	in_new_dir
+	for name in h d; do
+		ctl queue set --rate 1/$name per-$name
+		ctl queue push per-$name a b
+		ctl queue pop per-$name
+	done
+	for name in per-h per-d/per-h per-h/per-d; do
+		for limit in -n '-w 0.2'; do
+			for command in "pop $limit $name" "run -1 $limit $name -- true"; do
+				# shellcheck disable=SC2086 # several words
+				expect_status 1 timeout $((20 * SLOW)) coordctl queue $command 2>said
+				grep -E 'it is due in 3[0-9]{3} s$' said
+			done
+		done
+	done
+	ctl queue set --rate 0 per-h
+	ctl --json queue pop per-h | jq -e '.deliveries == 1'
+	rm "$(queue 1 per-h)" "$(queue 1 per-d)"
+}
+
 only_a_terminal_gets_more_columns_in_the_list() {
 	keeping listed --rate 5/s
 	on_terminal 'coordctl queue list'
@@ -542,6 +564,7 @@ run_cases \
 	a_job_that_is_put_off_has_not_failed \
 	a_worker_that_drains_waits_for_the_rate \
 	a_queue_that_waits_for_its_rate_is_not_empty \
+	a_single_pop_does_not_wait_for_a_slow_rate \
 	only_a_terminal_gets_more_columns_in_the_list \
 	the_recipe_transcodes_a_directory \
 	results_outlast_a_restart_and_a_kill \

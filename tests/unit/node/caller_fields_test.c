@@ -155,6 +155,9 @@ static void pass_give(struct world *w, void *message)
 	sent->queue = got.queue = p->queue;
 	sent->withheld &= sent->id == 0;
 	sent->only_retry &= sent->withheld;
+	if (!sent->withheld || sent->only_retry) {
+		sent->due_in_ms = 0;
+	}
 	if (sent->id == 0) {
 		sent->public_id = sent->age_ms = sent->attempt = 0;
 		sent->stored = NULL;
@@ -169,6 +172,7 @@ static void pass_give(struct world *w, void *message)
 	p->withheld = NULL;
 	got.withheld = withheld.for_rate || withheld.for_machine;
 	got.only_retry = withheld.for_machine;
+	got.due_in_ms = withheld.due_in_ms;
 	got.id = p->id;
 	got.public_id = p->public_id;
 	got.attempt = p->attempt;

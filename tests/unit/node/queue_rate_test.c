@@ -134,6 +134,7 @@ static void a_retry_counts_and_a_new_rate_holds_at_once(void **state)
 	a_while(w);
 	assert_answer(&o, ST_BUSY);
 	assert_true(withheld.for_rate);
+	assert_in_range(withheld.due_in_ms, HOUR_MS - 10000, HOUR_MS - 4900);
 
 	pop(w, 2, &o);
 	set_rate(w, PER_SECOND);
