@@ -16,6 +16,7 @@
 #define POOL_LOOK_MS                                                                               \
 	100u /* the same while it waits for the end of its pool; longer in large ones */
 #define PROMPT_DELIVERIES 10u /* of a bad job, before it causes pauses; arbitrary */
+#define BAD_JOBS_MAX 6u       /* in a row, before a pool suspects an outage; arbitrary */
 #define MISSING_MAX 1000u     /* jobs in a row that a pool tries without pauses; arbitrary */
 
 /* --- missing programs ------------------------------------------------------------------ */
@@ -101,9 +102,37 @@ void intake_pause(struct intake *in, const struct message *m, uint64_t pause_ms)
 	}
 }
 
+/* The position of a queue on the command line. */
+static size_t position_of(const struct intake *in, const char *name)
+{
+	CLEANUP(freep) char *all = xstrdup(in->request.queue);
+	char *rest = all;
+	size_t i = 0;
+
+	while (rest != NULL && strcmp(strsep(&rest, "/"), name) != 0) {
+		i++;
+	}
+	return MIN(i, CHOICE_QUEUES_MAX - 1);
+}
+
+/* Counts the run for the pool. Returns whether too many new jobs have failed in a row for the jobs
+ * to be at fault. Bad jobs often end first, so a large pool allows one for each worker. */
+static bool count_towards_outage(struct intake *in, const struct message *m, enum intake_end end)
+{
+	_Atomic unsigned *n_failed = &in->pool.shared->n_failed[position_of(in, m->queue)];
+
+	if (end == INTAKE_DONE || end == INTAKE_OTHER) {
+		*n_failed = 0;
+	} else if (end == INTAKE_FAILED && m->deliveries == 1) {
+		++*n_failed;
+	}
+	return end == INTAKE_FAILED && *n_failed > MAX(BAD_JOBS_MAX, in->pool.shared->n);
+}
+
 void intake_ended(struct intake *in, const struct message *m, enum intake_end end)
 {
 	const bool failed = end != INTAKE_DONE && end != INTAKE_OTHER;
+	const bool is_outage = count_towards_outage(in, m, end);
 	struct intake_queue *q;
 	unsigned pause_ms;
 
@@ -115,10 +144,13 @@ void intake_ended(struct intake *in, const struct message *m, enum intake_end en
 		!in->pool.shared->succeeded) {
 		in->tried_all = true; /* further tries would use up the deliveries of other jobs */
 	}
-	if (needs_no_pause(in, m, end) || is_known_bad(m, end)) {
+	if (needs_no_pause(in, m, end) || (is_known_bad(m, end) && !is_outage)) {
 		return;
 	}
 	q = failed ? queue_of(in, m) : queue_named(in, m->queue);
+	if (q != NULL && is_outage) { /* the failures of the other workers count too */
+		q->failures = MAX(q->failures, BAD_JOBS_MAX);
+	}
 	if (q == NULL || (q->failures = failed ? q->failures + 1 : 0) < 2) {
 		return;
 	}

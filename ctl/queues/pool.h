@@ -8,6 +8,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "include/coordfs/ranges.h"
+
 #define POOL_MAX 1024u
 
 /* In memory that all workers share. There is no lock, so the order of accesses matters. */
@@ -20,6 +22,8 @@ struct pool_shared {
 	_Atomic unsigned n_jobs;        /* that run */
 	/* The worker has a job, or has not found its queues empty since the last one. */
 	_Atomic bool busy[POOL_MAX];
+	/* New jobs that have failed in a row, for each queue in the order of the command line. */
+	_Atomic unsigned n_failed[CHOICE_QUEUES_MAX];
 	/* Of jobs that have exited with 126 or 127: */
 	_Atomic int missing_status;  /* of the last one; 0: there was none */
 	_Atomic uint64_t missing_id; /* its message */

@@ -151,6 +151,27 @@ the_retries_of_bad_jobs_cause_no_pause() {
 	wait_until 10 attr_is mixed died 3
 }
 
+# A success ends a run of failures, and each queue has a run of its own.
+a_few_bad_jobs_in_a_row_are_no_outage() {
+	in_new_dir
+	ctl queue push few false false false false true false false false false
+	ctl queue push further false false false false
+	ctl queue run -n few/further -- sh 2>said
+	expect_no_output "long pauses" matching_lines pausing said
+	wait_until 10 attr_is few died 8
+	wait_until 10 attr_is further died 4
+}
+
+an_outage_buries_few_jobs() {
+	in_new_dir
+	seq 200 | ctl queue push outage
+	works 1 -j 4 outage -- false 2>said
+	wait_until 30 grep 'pausing for 12.8 s' said
+	kill $!
+	wait $! || true # the signal has ended it
+	[ "$(queue_attribute 1 outage died)" -le 10 ]
+}
+
 a_lone_bad_job_dies_on_machines_that_have_had_no_success() {
 	local node
 	ctl queue set --max-deliveries 2 lone
@@ -267,6 +288,8 @@ run_cases \
 	a_worker_without_the_tool_ends_after_two_jobs_with_one_delivery \
 	a_lone_bad_job_dies_on_machines_that_have_had_no_success \
 	the_retries_of_bad_jobs_cause_no_pause \
+	a_few_bad_jobs_in_a_row_are_no_outage \
+	an_outage_buries_few_jobs \
 	a_lone_mistyped_job_dies_before_its_worker_ends \
 	each_mistyped_job_of_a_worker_that_has_worked_dies \
 	a_pool_waits_for_its_first_good_job_before_it_gives_up \
