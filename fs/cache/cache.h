@@ -257,6 +257,7 @@ struct cached_state {
 	bool warned_of_size;
 	struct cached_killed killed;
 	uint64_t traceable_uid; /* 1 + the last user whose calls could be seen in /proc; 0: none */
+	uint64_t own_mount;     /* the id of the last mount that was seen to be of this tree */
 	struct core_data **inherited; /* owned: bytes from the predecessor, by number */
 	size_t n_inherited;
 	size_t n_inherited_pages; /* inodes with invalidation.inherited */

@@ -63,10 +63,26 @@ static void read_files(struct grantee *who)
 	}
 }
 
+/* Files elsewhere can have the number of a value, above all on the mount of another node. */
+static bool may_be_own_mount(struct fs *fs, uint32_t tid, uint64_t mount)
+{
+	uint64_t dev;
+
+	if (fs->dev == 0 || mount == fs->cached_state->own_mount) {
+		return true;
+	}
+	dev = task_mount_device(tid, mount);
+	if (dev == fs->dev) {
+		fs->cached_state->own_mount = mount;
+	}
+	return dev == fs->dev || dev == 0;
+}
+
 static bool has_open(const struct task_files *files, const struct cached_inode *c)
 {
 	for (size_t i = 0; i < files->n; i++) {
-		if (files->inos[i] == c->inode.st_ino) {
+		if (files->inos[i] == c->inode.st_ino &&
+			may_be_own_mount(c->fs, files->tid, files->mounts[i])) {
 			return true;
 		}
 	}

@@ -12,7 +12,7 @@ struct grantee;
 /* Borrows `grant`. `tid`: the thread that has asked for it; 0: unknown. free() the result. */
 struct grantee *grantee_new(struct fs *fs, const struct core_grant *grant, uint32_t tid);
 
-/* Does it have the inode open for reading or appending? Reads /proc. */
+/* Does it have the inode open on this mount? Reads /proc. */
 bool grantee_uses(struct grantee *who, const struct cached_inode *c);
 
 #endif

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "common/files.h"
@@ -123,6 +124,7 @@ void task_files_of(uint32_t tid, struct task_files *ret_files)
 	const struct dirent *entry;
 	struct proc_file file;
 
+	ret_files->tid = tid;
 	ret_files->n = 0;
 	ret_files->is_complete = fds != NULL;
 	while (ret_files->is_complete && (entry = readdir(fds)) != NULL) {
@@ -130,6 +132,7 @@ void task_files_of(uint32_t tid, struct task_files *ret_files)
 			continue;
 		}
 		if (ret_files->n < TASK_FILES_MAX && proc_read_file(tid, entry->d_name, &file)) {
+			ret_files->mounts[ret_files->n] = file.mount;
 			ret_files->inos[ret_files->n++] = file.ino;
 		} else { /* unless another thread has just closed the descriptor */
 			ret_files->is_complete = faccessat(dirfd(fds), entry->d_name, F_OK,
@@ -137,6 +140,21 @@ void task_files_of(uint32_t tid, struct task_files *ret_files)
 						 errno == ENOENT;
 		}
 	}
+}
+
+uint64_t task_mount_device(uint32_t tid, uint64_t mount)
+{
+	CLEANUP(fclosep) FILE *mounts = fopen(PROC_PATH(tid, "mountinfo"), "re");
+	unsigned high, low;
+	uint64_t id;
+
+	while (mounts != NULL &&
+		fscanf(mounts, "%" SCNu64 " %*u %u:%u%*[^\n]", &id, &high, &low) == 3) {
+		if (id == mount) {
+			return makedev(high, low);
+		}
+	}
+	return 0;
 }
 
 static bool has_open(uint32_t pid, const struct wanted *w)

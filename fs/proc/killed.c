@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
-#include <sys/sysmacros.h>
+#include <unistd.h>
 
 #include "common/files.h"
 #include "include/coordfs/util.h"
@@ -95,24 +95,6 @@ bool killed_still_sleeps(const struct killed_thread *t)
 	return read_sleeps(t->tid, &sleeps) && sleeps == t->sleeps;
 }
 
-/* Bind mounts and other namespaces have other ids for the same file system. */
-static bool find_device(const char *mountinfo, uint64_t mount, dev_t *ret_dev)
-{
-	CLEANUP(fclosep) FILE *f = fopen(mountinfo, "re");
-	CLEANUP(freep) char *line = NULL;
-	size_t size = 0;
-	unsigned high, low;
-	uint64_t id;
-
-	while (f != NULL && getline(&line, &size, f) > 0) {
-		if (sscanf(line, "%" SCNu64 " %*s %u:%u", &id, &high, &low) == 3 && id == mount) {
-			*ret_dev = makedev(high, low);
-			return true;
-		}
-	}
-	return false;
-}
-
 /* A process in a chroot does not show the mounts outside it. */
 static bool read_file(struct killed_thread *t, unsigned fd)
 {
@@ -122,8 +104,11 @@ static bool read_file(struct killed_thread *t, unsigned fd)
 		return false;
 	}
 	t->ino = file.ino;
-	return find_device(PROC_PATH(t->tid, "mountinfo"), file.mount, &t->dev) ||
-	       find_device("/proc/self/mountinfo", file.mount, &t->dev);
+	t->dev = task_mount_device(t->tid, file.mount);
+	if (t->dev == 0) {
+		t->dev = task_mount_device((uint32_t)getpid(), file.mount);
+	}
+	return t->dev != 0;
 }
 
 /* Some kernels take the inode's lock at each close(2), also in a process that exits. */

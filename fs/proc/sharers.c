@@ -191,22 +191,6 @@ static void look_at_device(void *arg)
 	}
 }
 
-/* Waits for no process, but lacks mounts that are detached, or outside a chroot. */
-static uint64_t listed_device(const struct proc_descriptor *d)
-{
-	CLEANUP(fclosep) FILE *mounts = fopen(PROC_PATH(d->pid, "mountinfo"), "re");
-	unsigned high, low;
-	uint64_t id;
-
-	while (mounts != NULL &&
-		fscanf(mounts, "%" SCNu64 " %*u %u:%u%*[^\n]", &id, &high, &low) == 3) {
-		if (id == d->file.mount) {
-			return makedev(high, low);
-		}
-	}
-	return 0;
-}
-
 /* 0: unknown. */
 static uint64_t device_of_descriptor(struct sharers *s, const struct proc_descriptor *d)
 {
@@ -214,7 +198,7 @@ static uint64_t device_of_descriptor(struct sharers *s, const struct proc_descri
 	struct link_look l = {.d = *d, .dead_mount = s->dead_mount};
 
 	if (m->dev == 0 && !s->dead_mount) {
-		m->dev = listed_device(d);
+		m->dev = task_mount_device(d->pid, d->file.mount);
 	}
 	if (m->dev == 0 && timed_call(look_at_device, &l, sizeof(l))) {
 		m->dev = l.dev;

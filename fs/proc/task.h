@@ -97,13 +97,18 @@ bool task_ancestor_has_open(uint32_t tid, const char *dir, const char *name);
 #define TASK_FILES_MAX 1024 /* as many as a process may usually have */
 
 struct task_files {
+	uint32_t tid;
 	uint64_t inos[TASK_FILES_MAX];
+	uint64_t mounts[TASK_FILES_MAX]; /* their ids */
 	size_t n;
 	bool is_complete; /* false: there are more, or /proc does not show all */
 };
 
 /* The open files of any thread. */
 void task_files_of(uint32_t tid, struct task_files *ret_files);
+/* The device of a mount of any thread. Bind mounts and other namespaces have other ids for the same
+ * device. 0: unknown, as for a mount that is detached, or outside the thread's chroot. */
+uint64_t task_mount_device(uint32_t tid, uint64_t mount);
 
 /* As task_lives(), but false if the process cannot be looked at in time. */
 bool task_is_seen_alive(const struct core_task *task);

@@ -252,7 +252,28 @@ a_silent_writer_of_other_programs_values_delays_no_grant() {
 	kill $!
 }
 
+fetches() { status_file 1 metrics | grep -F '"holder_uses_value"'; }
+
+# A value has the same inode number on all mounts. The counter shows also a wait that is too short to fail a call.
+a_descriptor_of_another_mount_delays_no_grant() {
+	local open before
+
+	for open in '<' '>' '>>' '<>'; do
+		echo old >"$(value 2 "twin$open")"
+		# shellcheck disable=SC2217 # it only keeps the value open
+		sleep infinity <"$(value 1 "twin$open")" &
+		wait_until 20 grep -x sleep "/proc/$!/comm"
+		echo newer >>"$(value 2 "twin$open")"
+		before=$(fetches)
+		sh -ec "exec 3$open"'"$0" 9>"$1.script"; flock -n "$1" true; flock -n 9 3<&-; mkdir "$1.dir"; rmdir "$1.dir"' \
+			"$(value 2 "twin$open")" "$(lock 1 "twin$open")"
+		expect_equal "$before" "$(fetches)" "values that were fetched for a caller with $open"
+		kill $!
+	done
+}
+
 run_cases \
+	a_descriptor_of_another_mount_delays_no_grant \
 	each_way_to_lock_refreshes_the_value \
 	a_holder_can_copy_a_large_value_after_a_kill \
 	after_a_kill_only_the_rest_of_a_rewritten_value_is_lost \
