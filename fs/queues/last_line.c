@@ -246,19 +246,38 @@ static bool is_writer(const struct tail *t, uint32_t tid)
 	return t->writer.pid == 0 || tid == t->writer.tid || task_process(tid) == t->writer.pid;
 }
 
+static bool has_begun_text(const struct tail *t, uint32_t tid)
+{
+	if (!t->is_mixed) {
+		return is_writer(t, tid);
+	}
+	return t->first_pid != 0 && task_process(tid) == t->first_pid;
+}
+
+static void drop_if_abandoned(struct queue_handle *h)
+{
+	const enum task_end end = queue_closer_end(&h->first_writer);
+
+	if (end >= TASK_FAILS) {
+		(void)queue_tail_step(h, /* it may only drop the text */
+			&(struct tail_event){
+				.kind = TAIL_ABANDONED, .end = end, .whole_lines = true});
+	}
+}
+
 /* Do the writer of the text, the thread that closes the file, and its ancestors all seem to have no
  * further descriptor of the file? Tells tail.c of a close by the writer. */
 static bool is_last_close(struct queue_handle *h, uint32_t tid)
 {
 	const bool has_left = !task_has_open(tid, h->inode->inode.st_ino);
+	const bool whole_lines = wants_whole_lines(h);
 
+	if (whole_lines && has_begun_text(&h->tail, tid)) {
+		/* Many programs close their output before they exit. */
+		queue_closer_is(h->fs, &h->first_writer, tid, has_left);
+		drop_if_abandoned(h);
+	}
 	if (is_writer(&h->tail, tid)) {
-		const bool whole_lines = wants_whole_lines(h);
-
-		if (whole_lines &&
-			has_left) { /* many programs close their output before they exit */
-			queue_closer_is(h->fs, &h->tail_writer, tid, true);
-		}
 		(void)queue_tail_step(h, /* it may only drop the text */
 			&(struct tail_event){.kind = TAIL_WRITER_CLOSE,
 				.end = task_end_of(tid),
@@ -287,14 +306,8 @@ void queue_last_line_flush(struct queue_handle *h, fuse_req_t req)
 
 void queue_last_line_check_writer(struct queue_handle *h)
 {
-	const enum task_end end = queue_closer_end(&h->tail_writer);
-
-	if (end >= TASK_FAILS) {
-		(void)queue_tail_step(h, /* it may only drop the text */
-			&(struct tail_event){
-				.kind = TAIL_WRITER_CLOSE, .end = end, .whole_lines = true});
-	}
-	queue_closer_reset(&h->tail_writer);
+	drop_if_abandoned(h);
+	queue_closer_reset(&h->first_writer);
 }
 
 void queue_last_line_release(struct queue_handle *h)
@@ -303,7 +316,7 @@ void queue_last_line_release(struct queue_handle *h)
 		queue_tail_step(h, &(struct tail_event){.kind = TAIL_RELEASE,
 					   .whole_lines = h->tail.len > 0 && wants_whole_lines(h)});
 
-	queue_closer_reset(&h->tail_writer);
+	queue_closer_reset(&h->first_writer);
 	if (action.kind == TAIL_PUSH) {
 		line_begin(h, &action, NULL);
 	}

@@ -159,8 +159,8 @@ struct queue_handle {
 
 	/* push.c */
 	struct tail tail;
-	struct queue_closer
-		tail_writer;       /* under whole_lines: it has closed the file, and lives on */
+	/* Under whole_lines: the process that began the tail, once it has closed the file. */
+	struct queue_closer first_writer;
 	struct queue_push *pushes; /* utlist; under way in the core */
 	bool stopped;              /* a write was refused because coordd stops */
 
@@ -351,7 +351,7 @@ const char *queue_writer_text(const struct queue_handle *h, char *text);
 /* Answers close(2). If nobody else seems to have the file open, first pushes the unterminated last
  * line, without waiting for room. */
 void queue_last_line_flush(struct queue_handle *h, fuse_req_t req);
-/* Before a write(2): drops the text of a writer that has failed since its close. */
+/* Before a write(2): drops the text if the process that began it has failed since its close. */
 void queue_last_line_check_writer(struct queue_handle *h);
 /* Ends the description: pushes what is left of the last line, and nobody waits for the result. */
 void queue_last_line_release(struct queue_handle *h);

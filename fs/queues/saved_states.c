@@ -87,6 +87,7 @@ void save_tail(Saved__QueueHandle *w, const struct tail *t, Saved__Task *writer)
 	w->is_mixed = t->is_mixed;
 	w->writer_end = t->writer_end;
 	w->refused = t->refused;
+	w->first_pid = t->first_pid;
 }
 
 bool load_tail(const Saved__QueueHandle *w, struct tail *ret_tail)
@@ -95,7 +96,7 @@ bool load_tail(const Saved__QueueHandle *w, struct tail *ret_tail)
 
 	*ret_tail = (struct tail){state, NULL, w->tail.len, w->tail.len, w->follows_lines != 0,
 		saved_task_of(w->writer), w->is_mixed != 0, w->writer_end,
-		state == TAIL_REFUSING ? w->refused : 0};
+		state == TAIL_REFUSING ? w->refused : 0, w->first_pid};
 	if (!tail_is_valid(ret_tail)) {
 		return false;
 	}

@@ -41,9 +41,9 @@ static struct tail_action drop(struct tail *t, const char *reason)
 
 /* At once, or the next writer's first line would begin with the text. But a script that has begun
  * the line will also end it, and that end is no job either. */
-static struct tail_action drop_line(struct tail *t, bool is_mixed, const char *reason)
+static struct tail_action drop_of_killed(struct tail *t, bool is_mixed)
 {
-	const struct tail_action action = drop(t, reason);
+	const struct tail_action action = drop(t, WRITER_KILLED);
 
 	t->state = is_mixed ? TAIL_SKIPPING : TAIL_EMPTY;
 	return action;
@@ -103,6 +103,9 @@ static void on_written(struct tail *t, const struct tail_event *e)
 	if (e->size == 0 || t->state == TAIL_SKIPPING) {
 		return;
 	}
+	if (t->len == 0) {
+		t->first_pid = e->writer.pid;
+	}
 	GROW(t->text, t->cap, t->len + e->size);
 	memcpy(t->text + t->len, e->data, e->size);
 	t->is_mixed = t->is_mixed || (t->len > 0 && e->writer.pid != t->writer.pid);
@@ -118,10 +121,7 @@ static struct tail_action on_writer_close(struct tail *t, const struct tail_even
 {
 	t->writer_end = e->end;
 	if (e->end == TASK_KILLED) {
-		return drop_line(t, t->is_mixed, WRITER_KILLED);
-	}
-	if (e->end == TASK_FAILS && e->whole_lines) {
-		return drop_line(t, t->is_mixed, WRITER_FAILED);
+		return drop_of_killed(t, t->is_mixed);
 	}
 	if (t->state == TAIL_OPEN || t->state == TAIL_LEFT) {
 		t->state = e->has_left ? TAIL_LEFT : TAIL_OPEN;
@@ -181,12 +181,17 @@ static struct tail_action step(struct tail *t, const struct tail_event *e)
 		if (!has_text(t->state)) {
 			return go_on;
 		}
-		return drop_line(t, t->is_mixed || e->writer.pid != t->writer.pid, WRITER_KILLED);
+		return drop_of_killed(t, t->is_mixed || e->writer.pid != t->writer.pid);
 	case TAIL_WRITE_LOST:
 		cut(t);
 		return go_on;
 	case TAIL_WRITER_CLOSE:
 		return has_text(t->state) ? on_writer_close(t, e) : go_on;
+	case TAIL_ABANDONED:
+		if (!has_text(t->state)) {
+			return go_on;
+		}
+		return drop(t, e->end == TASK_KILLED ? WRITER_KILLED : WRITER_FAILED);
 	case TAIL_LAST_CLOSE:
 		return t->state == TAIL_LEFT ? finish(t, e->whole_lines) : go_on;
 	case TAIL_RELEASE:

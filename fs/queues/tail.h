@@ -17,12 +17,12 @@
  * RELEASE leads to EMPTY from everywhere, and pushes only the text of OPEN and LEFT.
  *
  * In a queue with whole_lines, the text never becomes a job without its newline, and is dropped as
- * soon as its writer fails. Elsewhere its fate is a guess. Programs write their buffer when it is
- * full, wherever the line is, so a program that crashes leaves half a line. Only the close of the
- * process that wrote the text shows how it ends: a shell may have the file open for longer, and end
- * well. The text is dropped if its writer is killed. After whole lines it is also dropped if its
- * writer exits with an error, or if its end is unknown. Text without lines before it is mostly
- * `printf job`, which must work wherever coordd runs.
+ * soon as the process that began it fails. Elsewhere its fate is a guess. Programs write their
+ * buffer when it is full, wherever the line is, so a program that crashes leaves half a line. Only
+ * the close of the process that wrote the text shows how it ends: a shell may have the file open
+ * for longer, and end well. The text is dropped if its writer is killed. After whole lines it is
+ * also dropped if its writer exits with an error, or if its end is unknown. Text without lines
+ * before it is mostly `printf job`, which must work wherever coordd runs.
  *
  * Always true (tail_is_valid()):
  *   - exactly OPEN, LEFT, CUT and UNENDED have text, and only text can be mixed;
@@ -58,6 +58,7 @@ struct tail {
 	bool is_mixed;            /* another process wrote its beginning */
 	enum task_end writer_end; /* at the writer's last close; before that, TASK_ENDS */
 	uint32_t refused;         /* a pid; 0: none */
+	uint32_t first_pid;       /* the process that began the text; 0: unknown */
 };
 
 enum tail_event_kind {
@@ -67,6 +68,7 @@ enum tail_event_kind {
 	TAIL_WRITE_KILLED, /* its process is killed while it waits */
 	TAIL_WRITE_LOST,   /* it has failed because coordd was killed */
 	TAIL_WRITER_CLOSE, /* the writer of the text closes one descriptor */
+	TAIL_ABANDONED,    /* under whole_lines, the process that began the text has failed */
 	TAIL_LAST_CLOSE,   /* after a close, nobody seems to have the file open */
 	TAIL_RELEASE,      /* the last descriptor is closed for certain */
 	TAIL_EVENTS_,
@@ -80,9 +82,9 @@ struct tail_event {
 	 * REFUSING need the pid. */
 	struct core_task writer;
 	bool has_lines; /* WRITTEN: it has pushed lines, of which the first began with the text */
-	enum task_end end; /* WRITER_CLOSE */
+	enum task_end end; /* WRITER_CLOSE, ABANDONED */
 	bool has_left;     /* WRITER_CLOSE: the writer has no further descriptor of the file */
-	bool whole_lines;  /* WRITER_CLOSE, LAST_CLOSE, RELEASE: the setting of the queue */
+	bool whole_lines;  /* from WRITER_CLOSE on: the setting of the queue */
 };
 
 struct tail_action {

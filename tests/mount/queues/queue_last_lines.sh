@@ -71,6 +71,22 @@ under_whole_lines_half_a_line_goes_with_its_failed_writer() {
 	has_jobs loop "a b a b a b a b"
 }
 
+# A script begins a line, and a command continues it. Each end of the command meets each end of the script.
+# Checks J3.
+under_whole_lines_the_process_that_began_a_line_decides() {
+	local command script wanted=()
+	ctl queue set --whole-lines yes parts
+	for command in 'exit 0' 'exit 1' 'exec >&-; exit 1'; do
+		for script in 'echo c' 'echo c; exit 1' {,'printf c; '}{,'exec >&-; '}{'exit 1','kill -KILL $$'}; do
+			dash -c "printf a; dash -c 'printf b; $command'; $script" || true # the jobs tell
+			echo next
+			[[ $script != echo* ]] || wanted+=(abc)
+			wanted+=(next)
+		done
+	done >"$(queue 1 parts)"
+	has_jobs parts "${wanted[*]}"
+}
+
 # Checks J21.
 otherwise_half_a_line_is_a_job_and_is_logged() {
 	printf alone >"$(queue 1 lenient)"
@@ -182,7 +198,8 @@ a_closed_line_that_waits_for_a_majority_survives_a_kill() {
 	wait_until 30 has_job kept job
 }
 
-run_cases under_whole_lines_text_without_a_newline_is_no_job under_whole_lines_a_failed_close_cuts_no_line \
+run_cases under_whole_lines_the_process_that_began_a_line_decides \
+	under_whole_lines_text_without_a_newline_is_no_job under_whole_lines_a_failed_close_cuts_no_line \
 	under_whole_lines_half_a_line_goes_with_its_failed_writer a_stop_pushes_the_line_that_it_has_accepted \
 	otherwise_half_a_line_is_a_job_and_is_logged parallel_producers_need_their_own_descriptors \
 	without_a_majority_the_write_fails_and_a_closed_line_is_pushed_later \

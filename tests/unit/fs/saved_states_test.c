@@ -70,7 +70,7 @@ static void a_tail_is_saved_whole_in_each_state(void **state)
 	for (unsigned s = 0; s < TAIL_STATES_; s++) {
 		const bool has_text = s >= TAIL_OPEN && s <= TAIL_UNENDED;
 		const struct tail t = {s, text, has_text ? 3 : 0, 3, true, {.pid = 7}, has_text,
-			TASK_FAILS, s == TAIL_REFUSING ? 9 : 0};
+			TASK_FAILS, s == TAIL_REFUSING ? 9 : 0, 5};
 		Saved__QueueHandle w = SAVED__QUEUE_HANDLE__INIT;
 		Saved__Task writer;
 		struct tail got;
@@ -84,6 +84,7 @@ static void a_tail_is_saved_whole_in_each_state(void **state)
 		assert_int_equal(got.is_mixed, t.is_mixed);
 		assert_int_equal(got.writer_end, t.writer_end);
 		assert_int_equal(got.refused, t.refused);
+		assert_int_equal(got.first_pid, t.first_pid);
 		free(got.text);
 		w.tail_state = 0;
 		assert_false(load_tail(&w, &got));

@@ -99,6 +99,7 @@ static void each_event_in_each_state(void **state)
 		{TAIL_WRITE_KILLED, false, "E- Ed Ed Ed Ed S- R- "},
 		{TAIL_WRITE_LOST, false, "E- C- C- C- C- S- R- "},
 		{TAIL_WRITER_CLOSE, false, "E- L- L- C- U- S- R- "},
+		{TAIL_ABANDONED, true, "E- Ed Ed Ed Ed S- R- "},
 		{TAIL_LAST_CLOSE, false, "E- O- Ep C- U- S- R- "},
 		{TAIL_LAST_CLOSE, true, "E- O- Ud C- U- S- R- "},
 		{TAIL_RELEASE, false, "E- Ep Ep Ed E- E- E- "},
