@@ -84,6 +84,7 @@ fs_sources = files(
   'mount/save_all.c',
   'proc/blocked.c',
   'proc/callers.c',
+  'proc/children.c',
   'proc/command.c',
   'proc/connector.c',
   'proc/exits.c',

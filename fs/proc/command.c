@@ -9,7 +9,6 @@
  */
 #include "fs/proc/command.h"
 
-#include <dirent.h>
 #include <linux/capability.h>
 #include <signal.h>
 #include <stdio.h>
@@ -19,11 +18,10 @@
 
 #include "common/files.h"
 #include "common/keeper_name.h"
+#include "fs/proc/children.h"
 #include "fs/proc/proc.h"
 
-/* These limit how long the loop waits. Arbitrary. */
-#define WALKS_MAX 16u
-#define PROCESSES_MAX 16384u /* of one walk */
+#define WALKS_MAX 16u /* limits how long the loop waits; arbitrary */
 
 /* From the file `status` of a process. */
 struct identity {
@@ -32,17 +30,6 @@ struct identity {
 	bool kills_any; /* it has CAP_KILL in its user namespace */
 	bool is_keeper;
 	bool is_zombie;
-};
-
-struct child {
-	uint32_t pid;
-	uint32_t parent;
-};
-
-struct children {
-	struct child *all; /* owned */
-	size_t n;
-	size_t room;
 };
 
 struct killed {
@@ -117,29 +104,6 @@ static bool may_kill(const struct killing *k, uint32_t pid, const struct identit
 	       (have_same_users(k->keeper, (uint32_t)getpid()) || have_same_users(k->keeper, pid));
 }
 
-static void add_children_of_thread(struct children *list, uint32_t pid, const char *tid)
-{
-	CLEANUP(fclosep) FILE *file = fopen(PROC_PATH(pid, "task/%.16s/children", tid), "re");
-	uint32_t child;
-
-	while (file != NULL && list->n < PROCESSES_MAX && fscanf(file, "%" SCNu32, &child) == 1) {
-		GROW(list->all, list->room, list->n + 1);
-		list->all[list->n++] = (struct child){child, pid};
-	}
-}
-
-static void add_children(struct children *list, uint32_t pid)
-{
-	CLEANUP(closedirp) DIR *threads = opendir(PROC_PATH(pid, "%s", "task"));
-	const struct dirent *entry;
-
-	while (threads != NULL && (entry = readdir(threads)) != NULL) {
-		if (entry->d_name[0] != '.') {
-			add_children_of_thread(list, pid, entry->d_name);
-		}
-	}
-}
-
 /* Kill the process if that is allowed. The descriptor pins it, so the signal reaches the process
  * whose identity was read, or none. false: the pid is no longer that of the child. */
 static bool kill_child(struct killing *k, struct child c)
@@ -163,12 +127,12 @@ static void walk(struct killing *k)
 {
 	struct children list = {0};
 
-	add_children(&list, k->keeper);
+	children_add(&list, k->keeper);
 	for (size_t i = 0; i < list.n; i++) {
 		const struct child c = list.all[i];
 		const size_t before = list.n;
 
-		add_children(&list, c.pid); /* first: its end passes them to the keeper */
+		children_add(&list, c.pid); /* first: its end passes them to the keeper */
 		if (!kill_child(k, c)) {
 			list.n = before;
 		}
@@ -210,7 +174,7 @@ size_t command_kill(uint32_t pid, uint32_t uid, uint64_t seen_ms)
 	if (is.is_keeper) {
 		return kill_below(pid, uid);
 	}
-	add_children(&list, pid);
+	children_add(&list, pid);
 	for (size_t i = 0; i < list.n; i++) {
 		n += kill_below(list.all[i].pid, uid);
 	}

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "include/coordfs/util.h"
+#include "fs/proc/children.h"
 #include "fs/proc/timed_call.h"
 
 /* Bounds the comparisons that delay a holder's signal, and those within a process. Arbitrary. */
@@ -111,6 +112,20 @@ static bool add_descriptor(void *arg, const struct proc_descriptor *d)
 	return true;
 }
 
+static void find_unwitnessed(struct file_opens *f)
+{
+	for (size_t i = 0; i < f->n; i++) {
+		const struct open_file *o = &f->all[i]->is;
+
+		if (needs_witness(f, f->all[i]) &&
+			(f->unwitnessed == NULL || o->opened_at < f->unwitnessed->opened_at) &&
+			witness_of(f, o->opener_tid)->n_fds == 0 &&
+			witness_of(f, o->asker_tid)->n_fds == 0) {
+			f->unwitnessed = o;
+		}
+	}
+}
+
 static void examine(struct file_opens *f)
 {
 	if (f->is_examined) {
@@ -133,11 +148,7 @@ static void examine(struct file_opens *f)
 			w->n_fds = 0; /* it has inherited one */
 		}
 	}
-	for (size_t i = 0; i < f->n && !f->has_unwitnessed; i++) {
-		f->has_unwitnessed = needs_witness(f, f->all[i]) &&
-				     witness_of(f, f->all[i]->is.opener_tid)->n_fds == 0 &&
-				     witness_of(f, f->all[i]->is.asker_tid)->n_fds == 0;
-	}
+	find_unwitnessed(f);
 }
 
 void other_opens_reset(struct file_opens *f)
@@ -146,20 +157,62 @@ void other_opens_reset(struct file_opens *f)
 		free(w->fds);
 	}
 	TABLE_FREE(f->witnesses);
-	f->is_examined = f->has_unwitnessed = false;
+	f->is_examined = false;
+	f->unwitnessed = NULL;
 }
 
 /* A command may have closed its own open while coordd hangs, and have only the holder's left. */
+static void dismiss_witnesses(struct file_opens *f, const struct proc_descriptor *of_holder)
+{
+	for (struct witness *w = f->witnesses; w != NULL; w = w->hh.next) {
+		if (witness_has(w, of_holder)) {
+			w->n_fds = 0;
+			find_unwitnessed(f);
+		}
+	}
+}
+
+/* --- descendants ------------------------------------------------------------------------------ */
+
+static bool is_too_old_to_inherit(uint32_t pid, const struct open_file *o)
+{
+	struct core_task older;
+
+	return o->opened_at > 0 && pid != task_process(o->opener_tid) &&
+	       task_of_since(pid, o->opened_at - 1, &older) && older.pid != 0;
+}
+
+/* Notes the children that the process has started since the open, and all processes below them. */
+static void note_descendants(struct file_opens *f, uint32_t pid, const struct open_file *lost)
+{
+	struct children list = {0};
+
+	children_add(&list, pid);
+	for (size_t i = 0; i < list.n; i++) {
+		const struct child c = list.all[i];
+
+		if (TABLE_FIND(f->descendants, c.pid) == NULL &&
+			(c.parent != pid || !is_too_old_to_inherit(c.pid, lost))) {
+			(void)TABLE_NEW(f->descendants, pid, c.pid); /* a set */
+			children_add(&list, c.pid);
+		}
+	}
+	free(list.all);
+}
+
 void other_opens_note_holder(struct file_opens *f, const struct proc_descriptor *d)
 {
-	if (f->n > FEW) {
+	const struct open_file *lost = lost_with(f, sharers_access((int)d->file.flags));
+
+	if (lost == NULL || f->n_lost == f->n) {
 		return;
 	}
-	examine(f);
-	for (struct witness *w = f->witnesses; w != NULL; w = w->hh.next) {
-		if (witness_has(w, d)) {
-			w->n_fds = 0;
-		}
+	if (f->n <= FEW) {
+		examine(f);
+		dismiss_witnesses(f, d);
+	}
+	if (!f->is_examined || f->unwitnessed != NULL) {
+		note_descendants(f, d->pid, lost);
 	}
 }
 
@@ -184,12 +237,18 @@ static bool has_witness(const struct file_opens *f, const struct proc_descriptor
 	return w != NULL;
 }
 
-static bool is_too_old_to_inherit(uint32_t pid, const struct open_file *o)
+/* Has the process the lost open, and not one without a witness? False in doubt. */
+static bool surely_has(struct file_opens *f, uint32_t pid, const struct open_file *lost)
 {
-	struct core_task older;
-
-	return o->opened_at > 0 && pid != task_process(o->opener_tid) &&
-	       task_of_since(pid, o->opened_at - 1, &older) && older.pid != 0;
+	if (TABLE_FIND(f->descendants, pid) != NULL) {
+		return true;
+	}
+	if (pid != task_process(lost->opener_tid) &&
+		(!is_too_old_to_inherit(pid, f->unwitnessed) || is_too_old_to_inherit(pid, lost))) {
+		return false;
+	}
+	note_descendants(f, pid, lost);
+	return true;
 }
 
 bool other_opens_have(struct file_opens *f, const struct proc_descriptor *d)
@@ -200,5 +259,5 @@ bool other_opens_have(struct file_opens *f, const struct proc_descriptor *d)
 		return true;
 	}
 	examine(f);
-	return has_witness(f, d) || (f->has_unwitnessed && is_too_old_to_inherit(d->pid, lost));
+	return has_witness(f, d) || (f->unwitnessed != NULL && !surely_has(f, d->pid, lost));
 }

@@ -3,7 +3,10 @@
  *
  * /proc does not say to which open a descriptor belongs, and kcmp(2) only compares two of them. The
  * holder may have ended long ago. So the comparison is with *witnesses*: the descriptors of the
- * processes that have made the other opens. In doubt, a descriptor counts as the holder's.
+ * processes that have made the other opens.
+ *
+ * If another open has no witness, a process that may have inherited that open is spared, unless it
+ * descends from a process that is known to have the lost one.
  */
 #ifndef COORDFS_FS_OTHER_OPENS_H
 #define COORDFS_FS_OTHER_OPENS_H
@@ -20,6 +23,11 @@ struct known_open {
 	UT_hash_handle hh; /* by is.id */
 };
 
+struct known_process {
+	uint32_t pid;
+	UT_hash_handle hh;
+};
+
 /* The opens of one inode number. */
 struct file_opens {
 	uint64_t ino;
@@ -30,15 +38,17 @@ struct file_opens {
 	const struct open_file *first_lost[SHARERS_ACCESSES];
 
 	bool is_examined;
-	struct witness *witnesses; /* uthash by pid; owned */
-	bool has_unwitnessed;      /* another open has no witness */
+	struct witness *witnesses;           /* uthash by pid; owned */
+	const struct open_file *unwitnessed; /* borrowed: the earliest such open, or NULL */
+	struct known_process *descendants;   /* uthash; owned: of processes with a lost open */
 	UT_hash_handle hh;
 };
 
 void other_opens_lose(struct file_opens *f, const struct open_file *open);
 /* Forgets the witnesses. */
 void other_opens_reset(struct file_opens *f);
-/* No witness counts that shares this descriptor of a holder. */
+/* No witness counts that shares this descriptor of a holder. Call this while the holder still has
+ * its children. */
 void other_opens_note_holder(struct file_opens *f, const struct proc_descriptor *d);
 /* Does this descriptor of the file belong to an open that is not lost? */
 bool other_opens_have(struct file_opens *f, const struct proc_descriptor *d);

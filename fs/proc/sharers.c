@@ -28,11 +28,6 @@ struct known_mount {
 	UT_hash_handle hh;
 };
 
-struct known_process {
-	uint32_t pid;
-	UT_hash_handle hh;
-};
-
 struct sharers {
 	bool dead_mount;
 	struct known_open *opens; /* uthash; owned, like the next four */
@@ -89,6 +84,7 @@ void sharers_free(struct sharers *s)
 	}
 	for (struct file_opens *f = s->files; f != NULL; f = f->hh.next) {
 		other_opens_reset(f);
+		TABLE_FREE(f->descendants);
 		free(f->all);
 	}
 	TABLE_FREE(s->files);

@@ -212,6 +212,68 @@ the_guard_tells_daemons_but_no_reader_or_waiter() {
 	kill "$(cat "$work/patient")" "$(cat "$work/editor")" "$(cat "$work/follower")"
 }
 
+# deploys NAME RUNNER: a first deploy leaves a service with an unlocked descriptor. While a second one holds the lock, the service
+# starts a worker and a daemon. With the RUNNER "eval", one process makes both deploys.
+deploys() {
+	mkfifo "$work/$1.go"
+	cat >"$work/$1.first" <<-SCRIPT
+		exec 9>'$(lock 1 "$1")'
+		flock 9
+		{ read -r _ <$work/$1.go; setsid -f sh -c '$(sleeper "$1.daemon")'; sh -c '$(sleeper "$1.worker")'; :; } &
+		echo \$! >$work/$1.service
+		flock -u 9
+		sleep 0.02 # the start of a process is known to a hundredth of a second
+	SCRIPT
+	sh -c "$2 '. $work/$1.first'; exec 9>'$(lock 1 "$1")'; flock 9; (sh -c '$(sleeper "$1.command")'; :); :" &
+	wait_until 10 is_there "$1.command"
+	echo >"$work/$1.go"
+	wait_until 10 is_there "$1.worker"
+	wait_until 10 is_there "$1.daemon"
+}
+
+# Searches run in turn, so all earlier ones are over when this one has found its command.
+searches_end() {
+	under last-search
+	breaks last-search
+	all_have_ended
+}
+
+# Checks L6.
+a_service_with_an_unlocked_descriptor_is_spared() {
+	local name who
+	trap 'case_cleanup; cat "$work"/*.{service,worker,daemon,command} | xargs kill 2>/dev/null || true' EXIT
+	for name in broken guarded; do
+		deploys $name-apart 'sh -c'
+		deploys $name-same eval
+	done
+	for name in broken-{apart,same}; do
+		breaks "$name"
+		wait_until 10 ended "$name.command"
+	done
+	mc pause 1
+	for name in guarded-{apart,same}; do
+		wait_until 20 has_fatal_signal "$name.command"
+	done
+	mc resume 1
+	searches_end
+	for who in {broken,guarded}-{apart,same}.{service,worker,daemon}; do
+		expect_failure has_fatal_signal "$who"
+	done
+}
+
+# The daemon is too old to have inherited the later open, which has outlived its opener.
+a_later_open_does_not_hide_a_daemon() {
+	daemon flock elder
+	sleep 0.02 # as in deploys
+	sh -c "exec 9<>'$(lock 1 elder)'; sh -c '$(sleeper younger)' &"
+	wait_until 10 is_there younger
+	breaks elder
+	wait_until 10 ended elder
+	searches_end
+	expect_failure has_fatal_signal younger
+	kill "$(cat "$work/younger")"
+}
+
 # The descriptor may have another number, and the shell that passed it on may have closed its own.
 all_ways_to_inherit_count() {
 	flock "$(lock 1 ways)" sh -c "sh -c '$(sleeper moved)' 7>&3 3>&- & exec 3>&-; $(sleeper closed)" &
@@ -311,6 +373,8 @@ run_cases \
 	who_waits_goes_on_waiting \
 	a_daemon_is_told_whatever_its_lock \
 	the_guard_tells_daemons_but_no_reader_or_waiter \
+	a_service_with_an_unlocked_descriptor_is_spared \
+	a_later_open_does_not_hide_a_daemon \
 	all_ways_to_inherit_count \
 	who_has_it_is_named \
 	a_lock_that_was_a_file_is_found \
