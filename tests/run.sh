@@ -24,7 +24,7 @@ cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 usage() {
 	cat <<'TEXT'
 usage: tests/run.sh [long|all|release|quick|kubernetes]
-       tests/run.sh unit|sim|fuzz|mount|kernel|lint|coverage [NAME]
+       tests/run.sh unit|sim|fuzz|mount|released|kernel|lint|coverage [NAME]
        tests/run.sh histories [--minutes N | --seed N]
 
 Installs what is missing, builds, runs the tests and prints a line for each: ok, not ok or skip. Ends with
@@ -43,6 +43,9 @@ coordctl run on nodes without mounts, and the cases that need a mount are skippe
 longest fault tests, more histories, and the simulator's planted bugs. Nearly all mount tests also run under
 sanitizers, all those of locks, queues, values and programs on client mounts, and those of queues and values
 on Redis.
+
+"released" runs the mount tests of the last release, from the history of git, against the new programs, as
+"release" does at its end. Only the cases in tests/release/differences.txt may fail.
 
 "quick" needs only the packages of the build, and takes under three minutes after it: the unit tests,
 short simulations, and a few mount tests.
@@ -72,6 +75,7 @@ environment:
                     a processor, under sanitizers 2 more)
   COORDFS_CASES     mount tests run only the cases whose names match this regular expression
   COORDFS_CASE_S    a case of a mount test that takes longer has hung: see tests/lib/watchdog.sh
+  COORDFS_RELEASE   "released" takes its tests from this commit (default: the last release)
   COORDFS_KERNEL    see tests/kernel/vm.sh
   COORDFS_EXITS     see tests/mount/queues/queue_exits.sh
   COORDFS_KILLS, COORDFS_WAITERS, COORDFS_DELEGATIONS
@@ -169,6 +173,8 @@ indent() { sed 's/^/  /'; }
 . tests/runner/lint.sh
 # shellcheck source=tests/runner/coverage.sh
 . tests/runner/coverage.sh
+# shellcheck source=tests/runner/released.sh
+. tests/runner/released.sh
 
 # --- kernel -------------------------------------------------------------------------------------
 
@@ -230,6 +236,7 @@ run() { # KIND NAME
 		run_mount "$JOBS" plan_named "$QUICK"
 		;;
 	mount) run_mount "$JOBS" plan_named "$2" ;;
+	released) run_released "$2" ;;
 	lint) run_lint "$2" ;;
 	coverage) run_coverage "$2" ;;
 	kubernetes) run_kubernetes ;;
@@ -307,7 +314,7 @@ install_for() {
 		# Other systems than Debian do not have all programs of the tests.
 		echo "going on: the tests that need these will fail or be skipped" >&2
 	fi
-	[[ $1 != @(all|long|release|mount|histories|coverage) ]] || deps_unpack build-servers "${DEPS_UNPACKED[@]}" || true # their cases are skipped
+	[[ $1 != @(all|long|release|released|mount|histories|coverage) ]] || deps_unpack build-servers "${DEPS_UNPACKED[@]}" || true # their cases are skipped
 }
 
 # prepare KIND: installs the packages, and makes the builds, that these tests need. For "all" and "release", the build with
@@ -356,8 +363,8 @@ main() {
 		exit 0
 		;;
 	all) parts=(short long) ;;
-	release) parts=(short release) ;;
-	quick | short | long | unit | sim | fuzz | mount | histories | kernel | kubernetes | lint | coverage) ;;
+	release) parts=(short release released) ;;
+	quick | short | long | unit | sim | fuzz | mount | released | histories | kernel | kubernetes | lint | coverage) ;;
 	*)
 		usage >&2
 		exit 2
