@@ -164,6 +164,7 @@ bool lost_signal_go_on(struct fs *fs)
 			signaller_send_to(s, pid);
 		}
 	} while (more && uv_hrtime() < end);
+	signaller_end_turn();
 	if (!more && s->journal != NULL) {
 		warn_if_slow(fs, journal_head(s->journal));
 	}

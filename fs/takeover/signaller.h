@@ -29,6 +29,8 @@ bool signaller_has_sent(uint32_t pid);
 /* Searches one more process. False: none is left. *ret_pid, unless 0, needs signaller_send_to(). */
 bool signaller_next(struct signaller *s, uint32_t *ret_pid);
 void signaller_send_to(struct signaller *s, uint32_t pid);
+/* A lock that is lost from now on is another loss, although the searches go on. */
+void signaller_end_turn(void);
 /* Is a loss being signalled? */
 bool signaller_is_busy(const struct signaller *s);
 /* Ends the loss: the next one is signalled anew. Returns the number of signals. */

@@ -27,6 +27,7 @@
 #include "fs/takeover/guard.h"
 #include "fs/takeover/keeper.h"
 #include "fs/takeover/holders.h"
+#include "fs/takeover/signaller.h"
 #include "fs/proc/late_opens.h"
 #include "fs/proc/proc.h"
 
@@ -568,6 +569,32 @@ static void an_open_during_a_search_makes_no_sharer_and_hides_none(void **state)
 	assert_int_equal(n_found, ARRAY_SIZE(service.tasks));
 }
 
+/* The holder survives its signal, takes another lock, and loses that too. */
+static void a_loss_during_a_search_is_signalled_anew(void **state)
+{
+	struct signaller s = {.signo = SIGCONT};
+	struct family family;
+	struct sharers *search;
+
+	family_start(&family, reopen(new_file(), O_RDWR));
+	search = signaller_search(&s, false);
+	sharers_add(search, &family.open, family.inos);
+	sharers_lose(search, family.open.id);
+	for (size_t n_losses = 1; n_losses <= 2; n_losses++) {
+		(void)signaller_send(&s, &family.tasks[0]); /* for each of two locks */
+		(void)signaller_send(&s, &family.tasks[0]);
+		assert_int_equal(s.n_signals, n_losses);
+		signaller_end_turn();
+	}
+	for (uint32_t pid; signaller_next(&s, &pid);) {
+		if (pid != 0) {
+			signaller_send_to(&s, pid);
+		}
+	}
+	assert_int_equal(signaller_end(&s), 1 + ARRAY_SIZE(family.tasks));
+	family_has_no_signal(&family);
+}
+
 static void count_ends(void *ctx, enum trace_level level, const char *event, const char *kv)
 {
 	(void)level;
@@ -656,6 +683,7 @@ int main(int argc, char **argv)
 		CASE(without_a_record_the_open_file_is_found_at_the_holder),
 		CASE(a_guard_that_cannot_run_is_started_less_and_less_often),
 		cmocka_unit_test(an_open_during_a_search_makes_no_sharer_and_hides_none),
+		cmocka_unit_test(a_loss_during_a_search_is_signalled_anew),
 	};
 
 	test_pid = getpid();
