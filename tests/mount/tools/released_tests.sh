@@ -11,7 +11,7 @@ unset COORDFS_RELEASE
 # A copy of the runner, in a project with two releases. Their test expects the words of the file build/answers.
 mkdir -p "$work/project/"{build,tests/release}
 (cd "$SOURCE" && cp -r --parents etc/cluster tests/{run.sh,runner,mount/lists.sh} "$work/project")
-cd "$work/project"
+cd "$work/project" || exit
 git init -q
 
 release() { # TAG WORD...
