@@ -83,19 +83,17 @@ static bool is_admitted(const struct api *a, struct http_request *r, const struc
 			"plain HTTP is only for programs on the same machine: use https");
 		return false;
 	}
-	if (a->needs_token && !has_role(a, r, route)) {
-		return false;
-	}
 	if (!a->needs_token &&
 		((host != NULL && !is_own_host(host)) || !is_from_own_page(r, host))) {
-		return api_forbid(
-			r, "requests for or from another host need a token (see --http-token)");
+		return api_forbid(r, "requests for or from another host need a token (see "
+				     "--http-require-token)");
 	}
 	return true;
 }
 
 bool api_refuses_header(void *ctx, struct http_request *r)
 {
+	struct api *a = ctx;
 	const struct route *route = api_route(r);
 	struct api_user user;
 
@@ -103,6 +101,13 @@ bool api_refuses_header(void *ctx, struct http_request *r)
 		http_answer_header(r, "Coordfs-Node", FORMAT(24, "%" PRIu64, api_health(ctx).node));
 	}
 	if (!is_admitted(ctx, r, route)) {
+		return true;
+	}
+	if (api_token_is_in_doubt(a, r)) {
+		http_charge(r, &a->checks.share);
+		return false; /* it comes here again after api_await_check() */
+	}
+	if (!has_role(a, r, route)) {
 		return true;
 	}
 	if (route == NULL) {
@@ -119,14 +124,13 @@ bool api_refuses_header(void *ctx, struct http_request *r)
 	if (!api_rules_allow_path(ctx, r)) {
 		return true;
 	}
-	if (((const struct api *)ctx)->o.is_client && route->on_server) {
+	if (a->o.is_client && route->on_server) {
 		api_refuse(r, MHD_HTTP_FORBIDDEN, "not_a_server",
 			"this machine is a client: do this on a server, which 'coordctl members' "
 			"lists");
 		return true;
 	}
-	if (((const struct api *)ctx)->o.read_only && route->role >= ROLE_WORK &&
-		!api_is_privileged(api_user(ctx, r))) {
+	if (a->o.read_only && route->role >= ROLE_WORK && !api_is_privileged(api_user(ctx, r))) {
 		api_refuse(r, MHD_HTTP_FORBIDDEN, "read_only",
 			"this machine has mounted the tree read-only (-o ro): use another one");
 		return true;
@@ -157,9 +161,10 @@ bool api_token_allows(struct api *a, struct http_request *r, const struct route 
 /* A change that is on its way gets its answer: a refusal would hide that it takes effect. */
 bool api_refuses_now(void *ctx, struct http_request *r)
 {
+	const struct api *a = ctx;
 	const struct route *route = api_route(r);
 
-	if (route->role > ROLE_READ && !route->abortable) {
+	if (http_charged(r) == &a->checks.share || (route->role > ROLE_READ && !route->abortable)) {
 		return false;
 	}
 	return !api_token_allows(ctx, r, route) || !api_rules_still_allow(ctx, r);

@@ -17,10 +17,15 @@ static void on_request(void *ctx, struct http_request *r)
 {
 	struct api *a = ctx;
 	const struct route *route = api_route(r);
-	api_handler *answer = route->path == NULL ? api_get_page : handlers[route - routes];
+	api_handler *answer;
 	struct fields f;
 
 	a->o.begin(a->o.ctx);
+	if (http_charged(r) == &a->checks.share || api_token_is_in_doubt(a, r)) {
+		api_await_check(a, r);
+		return;
+	}
+	answer = route->path == NULL ? api_get_page : handlers[route - routes];
 	if (!api_token_allows(a, r, route)) {
 		return; /* the token has ended since the header came */
 	}

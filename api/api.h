@@ -36,6 +36,7 @@ struct api_options {
 	struct credentials *credentials; /* what they have; taken */
 	struct httpd_tls tls; /* the node's certificate; borrowed until the next api_set_tls() */
 	uint64_t timeo_ms;    /* how long a request may wait for the cluster */
+	bool requires_token;  /* at the port, even without a file of tokens */
 	bool is_client;       /* a client mount, which has no data to back up */
 	bool read_only;       /* the mount is: only privileged users change anything */
 	bool survives_kill; /* messages in hand stay if this process is killed and started again */

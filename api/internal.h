@@ -48,9 +48,23 @@ enum api_limit {
 	API_LIMITS_
 };
 
+/* See token_check.c. */
+struct token_checks {
+	uint64_t version;          /* core_tokens_version() of the copy in api->credentials */
+	bool has_session;          /* when that was last compared */
+	struct unchecked *waiting; /* owned; utlist, oldest first */
+	struct http_share share;   /* of all requests whose token is still to be checked */
+	const struct http_request *checked; /* is being asked again; NULL: none */
+	struct core_queue_op *op;           /* of the check under way; borrowed from the core */
+	uint64_t begun, confirmed, failed;  /* the numbers of the last such checks */
+	uint64_t begun_ms;
+	struct due due;
+};
+
 struct api {
 	struct api_options o;
-	struct credentials credentials;
+	struct credentials credentials; /* of the files, and a copy of the cluster's HTTP tokens */
+	struct token_checks checks;
 	bool needs_token;
 	bool was_revoked;       /* core_health.revoked in the last turn */
 	struct changes changes; /* of the files that have the credentials */
@@ -62,6 +76,7 @@ struct api {
 	uint64_t renewal_id_hash;
 	struct due lease_review;
 	struct former_file *former_files; /* owned; until the leases are reviewed */
+	struct replaced_token *replaced;  /* owned; by id; likewise */
 	bool start_reviewed;              /* the first review of the leases is complete */
 	struct httpd *tcp;                /* owned; NULL: no TCP port */
 	struct httpd *socket;             /* owned; NULL: no socket */
@@ -108,6 +123,15 @@ bool api_token_allows(struct api *a, struct http_request *r, const struct route 
 /* Refuse a request that waits, or whose answer is being sent, unless its token still allows it.
  * `ctx`: the API. */
 bool api_refuses_now(void *ctx, struct http_request *r);
+
+/* --- tokens of the cluster (token_check.c) --------------------------------------------- */
+
+/* Bring the copy of the cluster's tokens up to date, and pass all tokens to the core. */
+void api_tokens_copy(struct api *a);
+/* Keep a complete request back until its token is checked, or refuse it. */
+void api_await_check(struct api *a, struct http_request *r);
+void api_checks_turn(struct api *a);
+void api_checks_close(struct api *a);
 
 /* --- reports, probes and pages (reports.c, page.c) ------------------------------------- */
 
@@ -217,9 +241,11 @@ uint64_t api_left_ms(const struct api *a, const struct due *d);
 
 /* --- rights (rights.c) ----------------------------------------------------------------- */
 
-/* NULL: the request came by the socket, or has no token that the file has. An expired token has
+/* NULL: the request came by the socket, or has no token that this node knows. An expired token has
  * no role. */
 const struct core_token *api_token(const struct api *a, const struct http_request *r);
+/* Does the request show a token of the cluster, about which this server's memory may be wrong? */
+bool api_token_is_in_doubt(const struct api *a, const struct http_request *r);
 /* The role of the client's token. All rights, as far as file modes allow, if the node needs no
  * token, or if the client uses the socket. */
 enum api_role api_role(const struct api *a, const struct http_request *r);
@@ -455,10 +481,12 @@ api_handler api_backup;
 api_handler api_backup_failed;
 api_handler api_backup_saved;
 
-/* --- tokens of client mounts (tokens.c) -------------------------------------------------- */
+/* --- tokens of the cluster (tokens.c) ---------------------------------------------------- */
 
 api_handler api_token_create;
+api_handler api_token_create_http;
 api_handler api_token_revoke;
+api_handler api_token_revoke_old;
 api_handler api_token_list;
 
 /* --- events (feed.c) ------------------------------------------------------------------- */

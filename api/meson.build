@@ -22,6 +22,7 @@ api_sources = api_readers + files(
   'start_socket.c',
   'supervisors.c',
   'takeover.c',
+  'token_check.c',
   'tokens.c',
   'leases/lease_locks.c',
   'leases/lease_request.c',

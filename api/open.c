@@ -108,7 +108,8 @@ static int open_tcp(struct api *a, char *err, size_t err_size)
 	if (!a->needs_token && !is_loopback(fd)) {
 		(void)close(fd); /* only listened on */
 		(void)snprintf(err, err_size,
-			"--http %s is reached by other machines: give a token (--http-token FILE)",
+			"--http %s is reached by other machines: give a token to each program, and "
+			"add --http-require-token",
 			addr);
 		return -EPERM;
 	}
@@ -147,9 +148,10 @@ static void on_files_changed(void *arg)
 	}
 	core_problem_clear(a->o.core, PROBLEM_CREDENTIALS_REFUSED);
 	warn_of_new_names(a, &fresh);
+	api_leases_keep_replaced(a);
 	api_leases_keep_former(a, a->credentials);
 	a->credentials = fresh;
-	core_set_bearers(a->o.core, fresh.tokens, fresh.n_tokens);
+	api_tokens_copy(a);
 	TRACE(&a->o.trace, TRACE_INFO, "api.credentials", "text=\"read again\"");
 	api_set_tls(a, &a->o.tls);
 	a->o.begin(a->o.ctx);
@@ -175,8 +177,8 @@ int api_open(uv_loop_t *loop, const struct api_options *o, struct api **ret_api,
 	a->o = *o;
 	a->credentials = *o->credentials;
 	*o->credentials = (struct credentials){0};
-	a->needs_token = o->files.tokens != NULL;
-	core_set_bearers(o->core, a->credentials.tokens, a->credentials.n_tokens);
+	a->needs_token = o->requires_token || o->files.tokens != NULL;
+	api_tokens_copy(a);
 	dues_init(&a->dues, loop);
 	a->pace = (struct pace){.dues = &a->dues, .begin = o->begin, .ctx = o->ctx};
 	a->open_parts = 1;
@@ -235,6 +237,7 @@ void api_close(struct api *a, void (*closed)(void *ctx), void *ctx)
 		httpd_close(a->socket, part_closed, a);
 	}
 	changes_close(&a->changes, part_closed);
+	api_checks_close(a);
 	supervisors_close(a);
 	api_locks_close(a);
 	api_leases_close(a);

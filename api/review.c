@@ -1,8 +1,9 @@
 /*
  * review.c - ends the waits, streams and leases that a token of the HTTP API no longer allows.
  *
- * A review runs when the token file has changed, when a token expires, and when this process has
- * taken over the leases of its predecessor. It checks each request as if it had just arrived.
+ * A review runs when the tokens of the file or of the cluster have changed, when a token expires,
+ * and when this process has taken over the leases of its predecessor. It checks each request as if
+ * it had just arrived.
  */
 #include "include/coordfs/cluster_time.h"
 #include "api/internal.h"
@@ -30,8 +31,16 @@ void api_review_at(struct api *a, uint64_t unix_ms)
 	due_set(&a->dues, &a->review, 0, on_due);
 }
 
+static void note_expiry(const struct api *a, const struct core_token *t, uint64_t *next_ms)
+{
+	if (t->expires_unix_ms > core_time(a->o.core).unix_ms) {
+		*next_ms = MIN(*next_ms, t->expires_unix_ms);
+	}
+}
+
 void api_review(struct api *a)
 {
+	const struct core_token *t = NULL;
 	uint64_t next_ms = UINT64_MAX;
 
 	/* Requests first, so that the token does not get what its leases give back. */
@@ -42,10 +51,10 @@ void api_review(struct api *a)
 	api_leases_review(a);
 	api_queues_review(a);
 	for (size_t i = 0; i < a->credentials.n_tokens; i++) {
-		const uint64_t expires_ms = a->credentials.tokens[i].expires_unix_ms;
-
-		next_ms = expires_ms > core_time(a->o.core).unix_ms ? MIN(next_ms, expires_ms)
-								    : next_ms;
+		note_expiry(a, &a->credentials.tokens[i], &next_ms);
+	}
+	while ((t = core_token_after(a->o.core, t)) != NULL) {
+		note_expiry(a, t, &next_ms); /* the successor of a client token may allow less */
 	}
 	if (next_ms != UINT64_MAX) {
 		api_review_at(a, next_ms);

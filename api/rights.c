@@ -5,7 +5,7 @@
  *   at the socket: root, or the daemon's user    its own       do not bind  yes
  *   at the socket: any other user                its own       bind         no
  *   at the port, with a token                    the daemon's  do not bind  by the token's role
- *   at the port of a node that needs no token    nobody        bind         no
+ *   at the port, without a token                 nobody        bind         no
  */
 #include <microhttpd.h>
 #include <stdio.h>
@@ -17,24 +17,56 @@
 
 /* --- tokens and their roles ------------------------------------------------------------ */
 
-const struct core_token *api_token(const struct api *a, const struct http_request *r)
+static bool shows_token_of_cluster(const struct api *a, const struct http_request *r)
+{
+	return !a->o.is_client && http_token_has_form(http_bearer(r));
+}
+
+/* Even a port that needs no token holds a token of the cluster to its role and its rules. */
+static bool goes_by_token(const struct api *a, const struct http_request *r)
 {
 	struct http_peer peer;
 
-	return !a->needs_token || http_peer(r, &peer)
-		       ? NULL
-		       : credentials_find(&a->credentials, http_bearer(r));
+	return !http_peer(r, &peer) && (a->needs_token || shows_token_of_cluster(a, r));
+}
+
+const struct core_token *api_token(const struct api *a, const struct http_request *r)
+{
+	return goes_by_token(a, r) ? credentials_find(&a->credentials, http_bearer(r)) : NULL;
+}
+
+bool api_token_is_in_doubt(const struct api *a, const struct http_request *r)
+{
+	const struct core_token *t;
+	const struct route *route;
+
+	if (r == a->checks.checked || !goes_by_token(a, r) || !shows_token_of_cluster(a, r)) {
+		return false;
+	}
+	route = api_route(r);
+	t = api_token(a, r);
+	if ((route != NULL && route->role == ROLE_NONE) ||
+		(t != NULL && !bearer_is_of_cluster(t->id))) {
+		return false;
+	}
+	return t == NULL || !api_health(a).session ||
+	       a->checks.version != core_tokens_version(a->o.core);
+}
+
+/* `t`: one of this node's credentials. */
+static bool is_valid(const struct api *a, const struct core_token *t)
+{
+	return core_token_of_bearer(a->o.core, t->id) == t;
 }
 
 enum api_role api_role(const struct api *a, const struct http_request *r)
 {
 	const struct core_token *t = api_token(a, r);
-	struct http_peer peer;
 
-	if (t != NULL) {
-		return credentials_role(&a->credentials, core_token_of_bearer(a->o.core, t->id));
+	if (t != NULL && is_valid(a, t)) {
+		return t->role;
 	}
-	return !a->needs_token || http_peer(r, &peer) ? ROLE_ADMIN : ROLE_NONE;
+	return goes_by_token(a, r) ? ROLE_NONE : ROLE_ADMIN;
 }
 
 bool api_needs(const struct api *a, struct http_request *r, enum api_role role)
@@ -139,7 +171,7 @@ bool api_rules_allow_fields(struct api *a, struct http_request *r, const struct 
 {
 	static const char *const names[FOLDERS_] = {
 		[FOLDER_QUEUES] = "queue_name", [FOLDER_LOCKS] = "lock_id", [FOLDER_CACHE] = "key"};
-	const struct route *need = a->o.is_client || a->needs_token ? api_route(r) : NULL;
+	const struct route *need = a->o.is_client || goes_by_token(a, r) ? api_route(r) : NULL;
 	const struct field *list;
 
 	if (need == NULL || !need->has_rule || need->folder == FOLDERS_) {
@@ -199,8 +231,14 @@ bool api_lease_is_allowed(const struct api *a, uint64_t bearer, enum verb verb, 
 	const struct core_token *t = core_token_of_bearer(a->o.core, bearer);
 	struct access need;
 
-	if (credentials_role(&a->credentials, t) < ROLE_WORK) {
-		return bearer == 0 || bearer == BEARER_UNKNOWN;
+	if (t == NULL) {
+		/* A server without a session may not know the token yet, and reviews again with
+		 * one. */
+		return bearer == 0 || bearer == BEARER_UNKNOWN ||
+		       (!a->o.is_client && !a->checks.has_session);
+	}
+	if (t->role < ROLE_WORK) {
+		return false;
 	}
 	if (rights_allow(&t->rights, access_set(&need, verb, folder, name))) {
 		return true;
@@ -209,9 +247,8 @@ bool api_lease_is_allowed(const struct api *a, uint64_t bearer, enum verb verb, 
 	for (size_t i = 0; i < a->credentials.n_tokens; i++) {
 		const struct core_token *other = &a->credentials.tokens[i];
 
-		if (a->credentials.roles[i] >= ROLE_WORK && strcmp(other->name, t->name) == 0 &&
-			core_token_of_bearer(a->o.core, other->id) != NULL &&
-			rights_allow(&other->rights, &need)) {
+		if (other->role >= ROLE_WORK && strcmp(other->name, t->name) == 0 &&
+			is_valid(a, other) && rights_allow(&other->rights, &need)) {
 			return true;
 		}
 	}
@@ -262,8 +299,7 @@ static bool token_acts_for(const struct api *a, uint64_t bearer, uint64_t holder
 		return false;
 	}
 	if (holder == 0) { /* a user of the socket */
-		return credentials_role(&a->credentials, own) == ROLE_ADMIN &&
-		       !rights_are_limited(&own->rights);
+		return own->role == ROLE_ADMIN && !rights_are_limited(&own->rights);
 	}
 	return holder == BEARER_UNKNOWN || (other != NULL && strcmp(own->name, other->name) == 0);
 }
@@ -284,10 +320,10 @@ bool api_is_operator(struct api *a, struct http_request *r)
 	if (api_is_privileged(user)) {
 		return true;
 	}
-	return api_forbid(r, user.anonymous
-				     ? "you have no token: this takes a token (see --http-token), "
-				       "or root at the socket in the node's directory"
-				     : "only root and the user of coordd may do this: use sudo");
+	return api_forbid(r,
+		user.anonymous ? "you have no token: this takes a token ('coordctl token --http'), "
+				 "or root at the socket in the node's directory"
+			       : "only root and the user of coordd may do this: use sudo");
 }
 
 uint32_t api_file_mode(struct api_user user)

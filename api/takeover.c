@@ -19,6 +19,7 @@ void api_turn(struct api *a)
 	const bool revoked = a->o.is_client && api_health(a).revoked;
 
 	orphans_adopt(a);
+	api_checks_turn(a);
 	if (a->wants_review) {
 		a->wants_review = false;
 		api_review_at(a, 0);

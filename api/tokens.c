@@ -1,5 +1,5 @@
 /*
- * tokens.c - requests of operators about the tokens of client mounts: create, list, revoke.
+ * tokens.c - requests of operators about the tokens of the cluster: create, replace, list, revoke.
  */
 #include <inttypes.h>
 #include <microhttpd.h>
@@ -11,11 +11,22 @@
 #include "daemon/net/client_token.h"
 #include "daemon/server/start.h"
 
+_Static_assert(HTTP_TOKEN_CHARS <= CLIENT_TOKEN_CHARS, "one buffer serves both");
+_Static_assert(HTTP_TOKEN_RANDOM_BYTES <= CLIENT_TOKEN_RANDOM_BYTES, "likewise");
+
+enum token_change {
+	TOKEN_ADD,
+	TOKEN_REPLACE,
+	TOKEN_REVOKE,
+	TOKEN_REVOKE_OLD,
+};
+
 /* Lives until the core knows the outcome, which can be after the request's timeout. */
 struct token_request {
 	struct api *api;
 	struct http_request *request; /* NULL: it has timed out, or the client has disconnected */
 	struct due timeout;
+	enum token_change change;
 	struct core_token token;
 	char text[CLIENT_TOKEN_CHARS + 1]; /* "": the request revokes */
 };
@@ -24,6 +35,9 @@ static void put_limits(struct json *j, const struct core_token *t)
 {
 	char text[RIGHTS_TEXT_BYTES];
 
+	if (t->http) {
+		json_string(j, "role", role_name(t->role));
+	}
 	if (t->expires_unix_ms != 0) {
 		json_u64(j, "expires", t->expires_unix_ms);
 	}
@@ -42,28 +56,75 @@ static void put_limits(struct json *j, const struct core_token *t)
 	}
 }
 
+/* The next token of this name in this node's file. `after` NULL: the first. */
+static const struct core_token *next_in_file(
+	const struct api *a, const char *name, const struct core_token *after)
+{
+	const struct credentials *c = &a->credentials;
+
+	for (size_t i = after != NULL ? (size_t)(after - c->tokens) + 1 : 0; i < c->n_tokens; i++) {
+		if (!bearer_is_of_cluster(c->tokens[i].id) &&
+			strcmp(c->tokens[i].name, name) == 0) {
+			return &c->tokens[i];
+		}
+	}
+	return NULL;
+}
+
+/* The same among the tokens of the cluster. */
+static const struct core_token *next_in_cluster(
+	const struct api *a, const char *name, const struct core_token *after)
+{
+	do {
+		after = core_token_after(a->o.core, after);
+	} while (after != NULL && strcmp(after->name, name) != 0);
+	return after;
+}
+
+static void answer_done(const struct token_request *t)
+{
+	const struct core_token *made = NULL;
+	struct json j = api_begin();
+
+	json_string(&j, "name", t->token.name);
+	if (t->text[0] != '\0') {
+		do {
+			made = next_in_cluster(t->api, t->token.name, made);
+		} while (made != NULL && made->id != t->token.id);
+		json_string(&j, "token", t->text);
+		put_limits(&j, made != NULL ? made : &t->token); /* with what it has inherited */
+	}
+	if (t->token.http) {
+		json_bool(&j, "http", true);
+	}
+	if (t->token.http && next_in_file(t->api, t->token.name, NULL) != NULL) {
+		json_bool(&j, "in_file", true);
+	}
+	api_answer(t->request, &j);
+}
+
 static void answer(const struct token_request *t, enum status st)
 {
-	struct json j;
-
 	if (st == ST_OK) {
-		j = api_begin();
-		json_string(&j, "name", t->token.name);
-		if (t->text[0] != '\0') {
-			json_string(&j, "token", t->text);
-			put_limits(&j, &t->token);
-		}
-		api_answer(t->request, &j);
+		answer_done(t);
 	} else if (st == ST_FULL) {
 		api_refuse(t->request, MHD_HTTP_CONFLICT, status_name(st),
-			"the cluster has too many client tokens, of which it takes 1,024: revoke "
+			"the cluster has too many tokens, of which it takes 1,024: revoke "
 			"some. One token serves any number of clients");
+	} else if (st == ST_EXISTS && t->change == TOKEN_REPLACE) {
+		api_refuse(t->request, MHD_HTTP_CONFLICT, status_name(st),
+			"a client token and an HTTP token cannot replace each other: choose "
+			"another name");
 	} else if (st == ST_EXISTS) {
 		api_refuse(t->request, MHD_HTTP_CONFLICT, status_name(st),
-			"a client token has this name already: revoke it, or choose another name");
+			"a token has this name already: give --replace, or choose another name");
+	} else if (st == ST_NOT_FOUND && next_in_file(t->api, t->token.name, NULL) != NULL) {
+		api_refuse(t->request, MHD_HTTP_NOT_FOUND, status_name(st),
+			"only a token in the file of --http-token has this name: change that file "
+			"on each server");
 	} else if (st == ST_NOT_FOUND) {
 		api_refuse(t->request, MHD_HTTP_NOT_FOUND, status_name(st),
-			"no client token has this name: 'coordctl token list' has the names");
+			"no token has this name: 'coordctl token list' has the names");
 	} else {
 		api_refuse_status(t->request, st);
 	}
@@ -96,12 +157,25 @@ static void on_done(void *arg, enum status st)
 	free(t);
 }
 
+static enum status submit(struct core *core, struct token_request *t)
+{
+	switch (t->change) {
+	case TOKEN_ADD:
+		return core_token_add(core, &t->token, on_done, t);
+	case TOKEN_REPLACE:
+		return core_token_replace(core, &t->token, on_done, t);
+	case TOKEN_REVOKE:
+		return core_token_revoke(core, t->token.name, on_done, t);
+	case TOKEN_REVOKE_OLD:
+		return core_token_revoke_old(core, t->token.name, on_done, t);
+	}
+	UNREACHABLE();
+}
+
 static void propose(struct api *a, struct http_request *r, const struct token_request *wanted)
 {
 	struct token_request *t = xmemdup(wanted, sizeof *wanted);
-	const enum status st = t->text[0] != '\0'
-				       ? core_token_add(a->o.core, &t->token, on_done, t)
-				       : core_token_revoke(a->o.core, t->token.name, on_done, t);
+	const enum status st = submit(a->o.core, t);
 
 	t->api = a;
 	t->request = r;
@@ -146,42 +220,128 @@ static bool read_rights(struct http_request *r, const struct fields *f, struct r
 	return true;
 }
 
-void api_token_create(struct api *a, struct http_request *r, const struct fields *f)
+/* Refuses the request if it returns false. `role` may be NULL. */
+static bool read_role(struct http_request *r, const struct field *role, enum api_role *ret_role)
 {
-	uint8_t random[CLIENT_TOKEN_RANDOM_BYTES];
-	struct token_request t = {0};
-	const struct field *name, *ttl;
+	for (enum api_role each = ROLE_READ; role != NULL && each < ROLES; each++) {
+		if (strcmp(role->text, role_name(each)) == 0) {
+			*ret_role = each;
+			return true;
+		}
+	}
+	return role == NULL || api_bad_field(r, "role", "'role' must be read, work or admin");
+}
 
-	if (!api_is_operator(a, r)) {
+/* Let a new HTTP token replace those of its name in this node's file. Refuses the request if it
+ * returns false. */
+static bool replace_in_file(struct api *a, struct http_request *r, struct token_request *t)
+{
+	struct core_token *token = &t->token;
+	const struct core_token *first = next_in_file(a, token->name, NULL);
+
+	if (first != NULL && t->change != TOKEN_REPLACE) {
+		api_refuse(r, MHD_HTTP_CONFLICT, status_name(ST_EXISTS),
+			"a token in the file of --http-token has this name already: give "
+			"--replace, or choose another name");
+		return false;
+	}
+	for (const struct core_token *old = first;
+		old != NULL && token->n_replaced < TOKEN_REPLACED_MAX / 2;
+		old = next_in_file(a, token->name, old)) {
+		token->replaced[token->n_replaced++] = old->id;
+	}
+	if (first == NULL || next_in_cluster(a, token->name, NULL) != NULL) {
+		return true;
+	}
+	/* The token of --http-metrics-token has an empty list of rules, which the log cannot hold.
+	 */
+	if ((token->n_replaced > 1 || (first->rights.has_rules && first->rights.n_rules == 0)) &&
+		(token->role == ROLE_NONE || !token->rights.has_rules)) {
+		return api_bad_field(r, "allow",
+			"this name has several tokens in the file, or is that of the token for "
+			"metrics: give the role and the rules of the new token");
+	}
+	token_inherit_rights(token, first);
+	return true;
+}
+
+/* Refuses the request if it returns false. */
+static bool read_token(
+	struct api *a, struct http_request *r, const struct fields *f, struct token_request *t)
+{
+	const struct field *name = fields_get(f, "name"), *ttl = fields_get(f, "ttl");
+
+	t->change = fields_value(f, "replace") ? TOKEN_REPLACE : TOKEN_ADD;
+	t->token.expires_unix_ms = ttl != NULL ? core_time(a->o.core).unix_ms + ttl->value : 0;
+	if (name == NULL && t->change == TOKEN_REPLACE) {
+		return api_bad_field(r, "name", "'name' is missing, which 'replace' needs");
+	}
+	if ((name != NULL && !read_name(r, name, &t->token)) ||
+		!read_rights(r, f, &t->token.rights)) {
+		return false;
+	}
+	return !t->token.http ||
+	       (read_role(r, fields_get(f, "role"), &t->token.role) && replace_in_file(a, r, t));
+}
+
+static void create(struct api *a, struct http_request *r, const struct fields *f, bool http)
+{
+	struct token_request t = {.token.http = http};
+	struct {
+		uint8_t secret[CLIENT_TOKEN_RANDOM_BYTES];
+		uint32_t name;
+	} random;
+
+	if (!api_is_operator(a, r) || !read_token(a, r, f, &t)) {
 		return;
 	}
-	name = fields_get(f, "name");
-	ttl = fields_get(f, "ttl");
-	if ((name != NULL && !read_name(r, name, &t.token)) ||
-		!read_rights(r, f, &t.token.rights)) {
-		return;
-	}
-	t.token.expires_unix_ms = ttl != NULL ? core_time(a->o.core).unix_ms + ttl->value : 0;
-	if (start_draw(random, sizeof random) < 0) {
+	if (start_draw(&random, sizeof random) < 0) {
 		api_refuse(r, MHD_HTTP_SERVICE_UNAVAILABLE, "no_random",
 			"the system has no random numbers");
 		return;
 	}
-	client_token_make(random, t.text, &t.token);
-	if (name == NULL) {
-		(void)snprintf(t.token.name, sizeof t.token.name, "token-%08" PRIx32,
-			(uint32_t)t.token.id);
+	if (http) {
+		http_token_make(random.secret, t.text, &t.token);
+	} else {
+		client_token_make(random.secret, t.text, &t.token);
+	}
+	if (t.token.name[0] == '\0') {
+		(void)snprintf(t.token.name, sizeof t.token.name, "token-%08" PRIx32, random.name);
 	}
 	propose(a, r, &t);
 }
 
-void api_token_revoke(struct api *a, struct http_request *r, const struct fields *f)
+void api_token_create(struct api *a, struct http_request *r, const struct fields *f)
 {
-	struct token_request t = {0};
+	create(a, r, f, false);
+}
+
+void api_token_create_http(struct api *a, struct http_request *r, const struct fields *f)
+{
+	create(a, r, f, true);
+}
+
+static void revoke_name(
+	struct api *a, struct http_request *r, const struct fields *f, enum token_change change)
+{
+	struct token_request t = {.change = change};
 
 	if (api_is_operator(a, r) && read_name(r, fields_get(f, "name"), &t.token)) {
+		const struct core_token *known = next_in_cluster(a, t.token.name, NULL);
+
+		t.token.http = known != NULL && known->http;
 		propose(a, r, &t);
 	}
+}
+
+void api_token_revoke(struct api *a, struct http_request *r, const struct fields *f)
+{
+	revoke_name(a, r, f, TOKEN_REVOKE);
+}
+
+void api_token_revoke_old(struct api *a, struct http_request *r, const struct fields *f)
+{
+	revoke_name(a, r, f, TOKEN_REVOKE_OLD);
 }
 
 /* The clients and leases of one token. */
@@ -206,29 +366,52 @@ static void count_lease(void *table, uint64_t id)
 	TABLE_GET(*uses, id, id)->leases++;
 }
 
-static void answer_list(struct api *a, struct http_request *r, const struct fields *f)
+static void put_token(
+	struct api *a, struct json *j, const struct core_token *t, struct token_use *uses)
+{
+	const uint64_t scope = token_scope(t);
+	const struct token_use *own = TABLE_FIND(uses, t->id), *of_scope = TABLE_FIND(uses, scope);
+	const struct core_time now = core_time(a->o.core);
+
+	json_open(j, NULL, '{');
+	json_string(j, "name", t->name);
+	json_u64(j, "created", t->created_unix_ms);
+	put_limits(j, t);
+	if (!t->http) {
+		json_u64(j, "clients", own != NULL ? own->clients : 0);
+	}
+	json_u64(j, "leases", of_scope != NULL ? of_scope->leases : 0);
+	json_bool(j, "expired",
+		now.known && t->expires_unix_ms != 0 && now.unix_ms >= t->expires_unix_ms);
+	if (next_in_cluster(a, t->name, t) != NULL) {
+		json_bool(j, "old", true);
+	}
+	json_close(j, '}');
+}
+
+/* Each kind has its own list: released programs take all of "tokens" for client tokens. */
+static void put_tokens(struct api *a, struct json *j, bool http, struct token_use *uses)
 {
 	const struct core_token *t = NULL;
+
+	json_open(j, http ? "http_tokens" : "tokens", '[');
+	while ((t = core_token_after(a->o.core, t)) != NULL) {
+		if (t->http == http) {
+			put_token(a, j, t, uses);
+		}
+	}
+	json_close(j, ']');
+}
+
+static void answer_list(struct api *a, struct http_request *r, const struct fields *f)
+{
 	struct token_use *uses = NULL;
 	struct json j = api_begin();
 
 	core_token_clients(a->o.core, count_client, &uses);
 	core_leases_tokens(a->o.core, count_lease, &uses);
-	json_open(&j, "tokens", '[');
-	while ((t = core_token_after(a->o.core, t)) != NULL) {
-		const struct token_use *use = TABLE_FIND(uses, t->id);
-
-		json_open(&j, NULL, '{');
-		json_string(&j, "name", t->name);
-		json_u64(&j, "created", t->created_unix_ms);
-		put_limits(&j, t);
-		json_u64(&j, "clients", use != NULL ? use->clients : 0);
-		json_u64(&j, "leases", use != NULL ? use->leases : 0);
-		json_bool(&j, "expired",
-			core_time(a->o.core).known && core_token_find(a->o.core, t->id) == NULL);
-		json_close(&j, '}');
-	}
-	json_close(&j, ']');
+	put_tokens(a, &j, false, uses);
+	put_tokens(a, &j, true, uses);
 	TABLE_FREE(uses);
 	api_answer(r, &j);
 }

@@ -6,13 +6,7 @@
 
 #include <stddef.h>
 
-enum api_role {
-	ROLE_NONE,
-	ROLE_READ,
-	ROLE_WORK,
-	ROLE_ADMIN,
-	ROLES,
-};
+#include "include/coordfs/role.h"
 
 /* For a client: the token in the first line of the file, which may have a role. */
 int credentials_first_token(const char *file, char **ret_token, char *err, size_t err_size);

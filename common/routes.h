@@ -7,7 +7,7 @@
 #include "include/coordfs/rights.h"
 #include "common/roles.h"
 
-#define ROUTES_MAX 64u /* arbitrary; the size of arrays that are indexed like the routes */
+#define ROUTES_MAX 80u /* arbitrary; the size of arrays that are indexed like the routes */
 
 /* May a client repeat a request that has got no answer? */
 enum route_class {

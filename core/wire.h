@@ -90,8 +90,10 @@
 #define WIRE_FORMAT_DAILY_RATE 10u
 /* Of failures on the machine of a worker that has no node. */
 #define WIRE_FORMAT_MACHINES 10u
+/* Of HTTP tokens in the state, and of several tokens of one name. */
+#define WIRE_FORMAT_HTTP_TOKENS 11u
 /* The newest format that this program reads. */
-#define WIRE_FORMAT_NEWEST 10u
+#define WIRE_FORMAT_NEWEST 11u
 
 /* Bytes that are packed, and not written to. */
 static inline ProtobufCBinaryData wire_name(const void *name, size_t len)

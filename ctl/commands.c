@@ -8,6 +8,7 @@
 
 #include "include/coordfs/core.h"
 #include "include/coordfs/ranges.h"
+#include "include/coordfs/role.h"
 #include "ctl/examples.h"
 #include "ctl/locks/period.h"
 #include "ctl/places.h"
@@ -160,15 +161,25 @@ static const struct cli_option join_options[] = {
 	{0},
 };
 
+static const struct cli_choice roles[] = {{"read", ROLE_READ}, {"work", ROLE_WORK}, {"admin", ROLE_ADMIN}, {0}};
+
 static const struct cli_option token_options[] = {
 	{"client", 0, NULL, "the machines become clients: for workers, any number", AT(client)},
-	{"name", 0, "NAME", "of a client token, for list and revoke", AT(name)},
-	ROW_TOKEN_TTL("how long it can be used; a client token has no limit without this"),
-	{"allow", 0, "RULE", "clients may do only this, such as take:queues/ci-; can be repeated",
+	{"http", 0, NULL, "print a token for the HTTP API of all servers", AT(http)},
+	{"name", 0, "NAME", "of a client token or an HTTP token, for list and revoke", AT(name)},
+	{"replace", 0, NULL, "a new token for that name, with the same rights unless others are given; the old one is valid until 'token revoke --old'", AT(replaces)},
+	{"role", 0, "ROLE", "of an HTTP token, if it is not work", AT(role), .choices = roles},
+	ROW_TOKEN_TTL("how long it can be used; a client token or an HTTP token has no limit without this"),
+	{"allow", 0, "RULE", "the token allows only this, such as take:queues/ci-; can be repeated",
 		.take = take_rule, .expected = "at most 32 rules"},
-	{"max-ttl", 0, "TIME", "how long a client may keep others waiting", AT(max_ttl_ms), RANGE_MAX_TTL},
-	{"quota", 0, "SIZE", "clients add nothing while the cluster stores so much", AT(quota), RANGE_QUOTA},
+	{"max-ttl", 0, "TIME", "how long its users may keep others waiting", AT(max_ttl_ms), RANGE_MAX_TTL},
+	{"quota", 0, "SIZE", "its users add nothing while the cluster stores so much", AT(quota), RANGE_QUOTA},
 	{"secret-file", 0, "FILE", "of the node, if it is not " MACHINE_SECRET, AT(secret_file)},
+	{0},
+};
+
+static const struct cli_option revoke_options[] = {
+	{"old", 0, NULL, "keep the newest token of the name, which takes over what the others hold", AT(only_old)},
 	{0},
 };
 
@@ -441,9 +452,9 @@ const struct command commands[] = {
 	{"join", "HOST[:PORT] TOKEN",
 		"make this machine a node or a client of the cluster that has made the token",
 		ctl_join, join_options, .offline = true},
-	{"token", "", "print the command by which another machine joins", ctl_token, token_options},
-	{"token list", "", "the tokens of clients", ctl_token_list},
-	{"token revoke", "NAME", "cut off the clients that have this token", ctl_token_revoke},
+	{"token", "", "print the command by which another machine joins, or an HTTP token", ctl_token, token_options},
+	{"token list", "", "the tokens of clients and of the HTTP API", ctl_token_list},
+	{"token revoke", "NAME", "shut out the clients or programs that have this token", ctl_token_revoke, revoke_options},
 	{"leave", "", "remove this machine's node from its cluster, stop it, and delete its data",
 		ctl_leave},
 	{"ca", "", "print the certificate by which clients recognise the nodes: for curl --cacert",

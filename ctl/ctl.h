@@ -46,8 +46,10 @@ struct ctl {
 	const char *address, *secret_file, *name, *dir, *at, *unique, *once_per, *token;
 	uint64_t timeout_ms, dead, later; /* or CTL_UNSET */
 	uint64_t ttl_ms, delay_ms, max_time_ms, grace_ms, count;
-	uint64_t max_ttl_ms, quota;              /* of a client token, as is the next */
+	uint64_t max_ttl_ms, quota;              /* of a token, as are the next three lines */
 	const char *allow[RIGHTS_RULES_MAX + 1]; /* ends with NULL */
+	unsigned role;                           /* enum api_role */
+	bool http, replaces, only_old;
 	unsigned conflict, max, jobs;
 	bool has_ttl, client, learner, shared, no_retry, whole, once, line, current, salvage;
 	bool wait, checks, only_dead, only_delayed;

@@ -466,6 +466,7 @@ static void start_api(struct daemon *d)
 		.ctx = d,
 		.begin = on_begin,
 		.pod_of = pod_of,
+		.requires_token = d->options.http_require_token,
 		.lock_client = on_lock_client,
 		.lock_ended = on_lock_ended,
 		.serve_closes = on_serve_closes,

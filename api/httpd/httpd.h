@@ -110,7 +110,7 @@ void http_repeatable(struct http_request *r);
 /* The request does not keep the next process from taking over, and its connection is closed then.
  */
 void http_left_behind(struct http_request *r);
-/* How long the request has waited in former processes. */
+/* How long the request has waited in former processes, or before http_ask_again(). */
 uint64_t http_waited_ms(const struct http_request *r);
 
 /* --- a request: all texts are borrowed until it is answered ---------------------------- */
@@ -138,7 +138,8 @@ struct http_share {
 	size_t bodies; /* bytes in large ones */
 };
 
-/* From begin(): count the request for `share`, which must live while it has requests. */
+/* Count the request for `share`, which must live while it has requests, and for no former one.
+ * `share` NULL: for none. */
 void http_charge(struct http_request *r, struct http_share *share);
 struct http_share *http_charged(const struct http_request *r);
 /* Of the requests that may wait. */
@@ -186,6 +187,9 @@ void http_distrust(struct http_request *r);
  * request must not be answered after that. Without this, a client that disconnects is not noticed,
  * and the request must be answered in any case, except after httpd_close(). */
 void http_wait(struct http_request *r, void (*gone)(void *arg), void *arg);
+
+/* Pass a request that waits to begin() and request() again, as if it had just arrived. */
+void http_ask_again(struct http_request *r);
 
 /* Add a header to the answer that follows. Both texts are copied. */
 void http_answer_header(struct http_request *r, const char *name, const char *value);

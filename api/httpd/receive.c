@@ -171,6 +171,25 @@ void request_ask(struct http_request *r)
 	}
 }
 
+void http_ask_again(struct http_request *r)
+{
+	struct httpd *h = r->httpd;
+
+	ASSERT(r->state == REQUEST_ASKED);
+	/* Fails if request_watch() could not add it. */
+	(void)epoll_ctl(h->gone_epoll, EPOLL_CTL_DEL, r->conn->fd, NULL);
+	r->gone = NULL;
+	r->repeatable = false;
+	r->waited_ms = (uv_hrtime() - r->asked_ns) / 1000000;
+	http_charge(r, NULL);
+	if (!h->events.begin(h->events.ctx, r)) {
+		request_ask(r);
+	}
+	if (r->suspended) {
+		request_watch(r);
+	}
+}
+
 /* Called when the body is complete, and when the request is resumed. */
 static enum MHD_Result whole(struct http_request *r)
 {
@@ -314,11 +333,7 @@ static void request_free(struct http_request *r)
 	}
 	free(r->body);
 	r->httpd->bodies -= r->body_counted;
-	if (r->share != NULL) {
-		r->share->bodies -= r->body_counted;
-		r->share->requests--;
-		r->httpd->n_charged--;
-	}
+	http_charge(r, NULL);
 	free(r);
 }
 

@@ -70,10 +70,18 @@ void http_keep(struct http_request *r, void *made, void (*release)(void *made))
 
 void http_charge(struct http_request *r, struct http_share *share)
 {
+	if (r->share != NULL) {
+		r->share->bodies -= r->body_counted;
+		r->share->requests--;
+		r->httpd->n_charged--;
+	}
 	r->share = share;
-	share->httpd = r->httpd;
-	share->requests++;
-	r->httpd->n_charged++;
+	if (share != NULL) {
+		share->httpd = r->httpd;
+		share->bodies += r->body_counted;
+		share->requests++;
+		r->httpd->n_charged++;
+	}
 }
 
 struct http_share *http_charged(const struct http_request *r)

@@ -210,14 +210,16 @@ static void check_lock(void *arg, const struct core_lease_lock *lock)
 			     FOLDER_LOCKS, lock->name);
 }
 
-/* A lease passes to the token that replaces its own, if that allows all its locks. Refuses the
- * request if it returns false. */
+/* A lease passes to the token that replaces its own, if that allows all its locks. A token of the
+ * cluster takes it in any case: a review releases what its name may not hold. Refuses the request
+ * if it returns false. */
 static bool may_take_over(struct api *a, struct http_request *r, const struct core_lease_ref *ref)
 {
 	struct checking c = {a, r};
 	struct core_lease l;
 
-	if (core_lease_find(a->o.core, ref, &l) && l.bearer != ref->bearer) {
+	if (!bearer_is_of_cluster(ref->bearer) && core_lease_find(a->o.core, ref, &l) &&
+		l.bearer != ref->bearer) {
 		core_lease_locks(a->o.core, l.serial, check_lock, &c);
 	}
 	return !c.refused;

@@ -52,6 +52,9 @@ void held_by_lease(struct api *a, struct http_request *r, const struct fields *f
 
 /* Take over credentials that are being replaced, for the next review. */
 void api_leases_keep_former(struct api *a, struct credentials former);
+/* Before the tokens of the cluster change: note the tokens of files that they have replaced, whose
+ * leases may lose their owner. */
+void api_leases_keep_replaced(struct api *a);
 /* End the leases of removed tokens, and give back what a token no longer allows. */
 void api_leases_review(struct api *a);
 void api_leases_close(struct api *a);

@@ -213,8 +213,7 @@ static bool refuse_foreign(struct http_request *r)
 /* A request sets the lease of all locks of its client. */
 static bool rules_allow_holds(struct api *a, struct http_request *r, const struct api_client *c)
 {
-	for (const struct hold *h = c != NULL && api_token(a, r) != NULL ? c->holds : NULL;
-		h != NULL; h = h->hh.next) {
+	for (const struct hold *h = c != NULL ? c->holds : NULL; h != NULL; h = h->hh.next) {
 		if (!api_rules_allow(a, r, hold_verb(a, h->owner), FOLDER_LOCKS, hold_name(h))) {
 			return false;
 		}
@@ -222,11 +221,12 @@ static bool rules_allow_holds(struct api *a, struct http_request *r, const struc
 	return true;
 }
 
-/* Refuses the request if it returns false: client names are not secret, so they prove no rights. */
+/* Refuses the request if it returns false: client names are not secret, so they prove no rights.
+ * A token of the cluster also renews the locks that only an older token of its name allows. */
 static bool may_speak_for(struct api *a, struct http_request *r, struct core_name client)
 {
 	const struct api_user user = api_user(a, r);
-	const struct core_token *token = api_token(a, r);
+	const struct core_token *token = bearer_is_of_cluster(user.bearer) ? NULL : api_token(a, r);
 	const struct api_client *c;
 
 	orphans_adopt(a);
@@ -235,7 +235,7 @@ static bool may_speak_for(struct api *a, struct http_request *r, struct core_nam
 		!orphans_allow(a, client, user, token != NULL ? &token->rights : NULL)) {
 		return refuse_foreign(r);
 	}
-	return rules_allow_holds(a, r, c);
+	return token == NULL || rules_allow_holds(a, r, c);
 }
 
 /* The same for an acquire that comes before the node knows its clients' locks. */

@@ -50,6 +50,8 @@ struct server_link {
 	uint64_t term;
 	struct raft_config members;               /* owned */
 	uint64_t limited_by;                      /* as in ServerView */
+	uint64_t scope;                           /* likewise */
+	bool was_unlimited;                       /* likewise */
 	char token_name[CORE_TOKEN_NAME_MAX + 1]; /* likewise */
 };
 

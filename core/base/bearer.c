@@ -15,12 +15,42 @@ void core_set_bearers(struct core *c, const struct core_token *tokens, size_t n)
 	node_of_core(c)->n_bearers = n;
 }
 
+/* The state also has the tokens that core_set_bearers() is yet to bring. */
+static const struct core_token *find_in_state(const struct node *n, uint64_t bearer)
+{
+	const struct core_token *t = NULL, *newest = NULL;
+
+	while ((t = state_token_after(n->state, t)) != NULL) {
+		if (!t->http || token_has_expired(t, n->unix_ms)) {
+			continue;
+		}
+		if (t->id == bearer) {
+			return t;
+		}
+		if (token_has_replaced(t, bearer)) {
+			newest = t;
+		}
+	}
+	return newest;
+}
+
 const struct core_token *bearer_find(const struct node *n, uint64_t bearer)
 {
-	const struct core_token *t =
-		bearer != 0 ? core_tokens_search(n->bearers, n->n_bearers, bearer) : NULL;
+	const struct core_token *t;
 
-	return t == NULL || token_has_expired(t, n->unix_ms) ? NULL : t;
+	if (bearer == 0) {
+		return NULL;
+	}
+	t = core_tokens_search(n->bearers, n->n_bearers, bearer);
+	return t != NULL && !token_has_expired(t, n->unix_ms) ? t : find_in_state(n, bearer);
+}
+
+bool scope_is_inherited(const struct node *n, uint64_t scope)
+{
+	const struct core_token *first =
+		scope != 0 ? state_token_of_scope(n->state, scope, NULL, n->unix_ms) : NULL;
+
+	return first != NULL && first->id != scope;
 }
 
 const struct core_token *core_token_of_bearer(struct core *c, uint64_t bearer)

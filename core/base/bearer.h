@@ -1,8 +1,8 @@
 /*
  * bearer.h - requests on behalf of a token of the HTTP API.
  *
- * Only this node knows these tokens. So a command names its token and carries the limits, where the
- * command of a client mount has only the id of its token. state_payer() reads both.
+ * Only this node knows the tokens of its file. So a command names its token and carries the limits,
+ * where the command of a client mount has only the id of its token. state_payer() reads both.
  */
 #ifndef COORDFS_BASE_BEARER_H
 #define COORDFS_BASE_BEARER_H
@@ -18,6 +18,8 @@ struct bearer_wire {
 
 /* As core_token_of_bearer(). */
 const struct core_token *bearer_find(const struct node *n, uint64_t bearer);
+/* Has the first client token of the scope ended, while one that has replaced it is valid? */
+bool scope_is_inherited(const struct node *n, uint64_t scope);
 /* The token's rights; NULL: there is no such token. */
 const struct rights *bearer_rights(const struct node *n, uint64_t bearer);
 /* quota_within() for the token. */

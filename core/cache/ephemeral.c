@@ -38,13 +38,17 @@ static bool may_write(const struct node *n, const struct core_token *t, const st
 {
 	struct access lacks;
 
+	if (t->role == ROLE_READ) {
+		return false;
+	}
 	if (access_value(n->state, &t->rights, VERB_WRITE, v, &lacks)) {
 		return true;
 	}
 	for (size_t i = 0; i < n->n_bearers; i++) {
 		const struct core_token *other = &n->bearers[i];
 
-		if (strcmp(other->name, t->name) == 0 && bearer_find(n, other->id) != NULL &&
+		if (strcmp(other->name, t->name) == 0 && other->role != ROLE_READ &&
+			!token_has_expired(other, n->unix_ms) &&
 			access_value(n->state, &other->rights, VERB_WRITE, v, &lacks)) {
 			return true;
 		}
@@ -61,13 +65,28 @@ static const struct core_token *token_of(const struct node *n, const struct valu
 	return l != NULL ? bearer_find(n, l->bearer) : NULL;
 }
 
+static bool scope_may_write(const struct node *n, uint64_t scope, const struct value *v)
+{
+	const struct core_token *t = NULL;
+	struct access lacks;
+
+	do {
+		t = state_token_of_scope(n->state, scope, t, n->unix_ms);
+	} while (t != NULL && !access_value(n->state, &t->rights, VERB_WRITE, v, &lacks));
+	return t != NULL;
+}
+
 /* Does a lease of the cluster hold the value, although its token may not write it any more? Each
  * node has its own token file, so a value that was never allowed here may be allowed at others. */
 static bool is_barred(const struct node *n, const struct value *v)
 {
+	const struct cluster_lease *l = state_lease(n->state, mark_of(n, v)->session);
 	const struct ephemeral *e = TABLE_FIND(n->caches->ephemerals, v->file);
 	const struct core_token *t = token_of(n, v);
 
+	if (l != NULL && scope_is_inherited(n, l->scope) && !scope_may_write(n, l->scope, v)) {
+		return true;
+	}
 	return t != NULL && e != NULL && e->allowed_lease == mark_of(n, v)->session &&
 	       !may_write(n, t, v);
 }
@@ -89,7 +108,8 @@ void core_ephemeral_review(struct core *c, bool at_start)
 		v = v->maker_next) {
 		const struct cluster_lease *l = state_lease(n->state, v->attr.maker.session);
 
-		if (l != NULL && l->session.node == n->o.raft.id) {
+		if (l != NULL &&
+			(l->session.node == n->o.raft.id || bearer_is_of_cluster(l->bearer))) {
 			check_soon(n, v->file)->allowed_lease = l->session.id;
 		}
 	}

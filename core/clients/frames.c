@@ -119,13 +119,14 @@ static bool may_list(struct check *c, Wire__CacheHeld *w)
 	return !c->is_behind;
 }
 
-/* A client renews only the leases that were made with its token. */
+/* A client renews only the leases of its token. */
 static bool may_renew(struct check *c, const Wire__LeasesRenew *w)
 {
 	for (size_t i = 0; i < w->n_serials; i++) {
 		const struct cluster_lease *l = state_lease(c->state, w->serials[i]);
 
-		c->is_behind = c->is_behind || (l != NULL && l->scope != c->token);
+		c->is_behind = c->is_behind ||
+			       (l != NULL && !cluster_lease_is_of(c->state, l, c->token, c->from));
 	}
 	return !c->is_behind;
 }

@@ -61,6 +61,8 @@ void link_send_view(struct node *n, const struct client_link *l, bool reconnecte
 		const struct core_token *t = state_token(n->state, l->limited_by);
 
 		w.limited_by = l->limited_by;
+		w.scope = state_scope(n->state, l->limited_by);
+		w.was_unlimited = t != NULL && t->was_unlimited;
 		w.token_name = t != NULL ? (char *)(uintptr_t)t->name : NULL; /* only packed */
 		w.rights = rights_to_wire(state_rights(n->state, l->limited_by), &rights);
 	}

@@ -41,7 +41,7 @@ uint64_t lease_timers_stamp(struct node *n);
 bool lease_timers_left(struct node *n, const struct cluster_lease *l, uint64_t *ret_left_ms);
 void lease_timers_frame(struct node *n, uint64_t from, const Wire__LeasesRenew *w);
 void lease_timers_read_ready(struct node *n, uint64_t read_id, uint64_t index, bool ok);
-/* The token of a client mount was revoked. */
+/* The token of a client mount was revoked or replaced. */
 void lease_timers_review(struct node *n);
 
 #endif

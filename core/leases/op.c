@@ -237,9 +237,10 @@ static void pack(const struct core_lease_op *op, struct wire_buf *out)
 	Wire__LeaseRef ref = WIRE__LEASE_REF__INIT;
 	Wire__LeaseRenew renew = WIRE__LEASE_RENEW__INIT;
 	Wire__LockCancel cancel = WIRE__LOCK_CANCEL__INIT;
+	const struct cluster_lease *named = op->serial == 0 ? lease_of(op) : NULL;
 	struct bearer_wire bearer;
 
-	ref.scope = op->node->link.limited_by;
+	ref.scope = named != NULL ? named->scope : op->node->link.scope;
 	ref.serial = op->serial;
 	if (op->serial == 0) {
 		ref.owner = (char *)(uintptr_t)op->ref.owner; /* packing only reads these two */
@@ -262,7 +263,7 @@ static void pack(const struct core_lease_op *op, struct wire_buf *out)
 		members_lacking(op->node, WIRE_FORMAT_ONLY_LOCKS) == 0) {
 		command.format = WIRE_FORMAT_ONLY_LOCKS;
 	}
-	if (ref.scope != 0 && members_lacking(op->node, WIRE_FORMAT_LONG_LEASES) == 0) {
+	if (op->node->link.scope != 0 && members_lacking(op->node, WIRE_FORMAT_LONG_LEASES) == 0) {
 		command.format = WIRE_FORMAT_LONG_LEASES;
 	}
 	command.lease = &ref;

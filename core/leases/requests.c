@@ -14,7 +14,14 @@ static uint32_t sure_of(uint32_t ttl_ms)
 
 const struct cluster_lease *lease_named(const struct node *n, const struct core_lease_ref *ref)
 {
-	return state_lease_named(n->state, n->link.limited_by, ref->owner, ref->id);
+	const struct cluster_lease *l =
+		state_lease_named(n->state, n->link.scope, ref->owner, ref->id);
+
+	if (l != NULL || !n->link.was_unlimited) {
+		return l;
+	}
+	l = state_lease_named(n->state, 0, ref->owner, ref->id);
+	return cluster_lease_is_kept_by(l, n->o.raft.id) ? l : NULL;
 }
 
 struct core_lease lease_describe(const struct cluster_lease *l)
@@ -223,7 +230,7 @@ void core_leases_each(struct core *c, void (*fn)(void *arg, const struct core_le
 	const struct node *n = node_of_core(c);
 
 	for (const struct cluster_lease *l = state_leases(n->state); l != NULL; l = l->next) {
-		if (l->scope == n->link.limited_by) {
+		if (l->scope == n->link.scope) {
 			const struct core_lease lease = lease_describe(l);
 
 			fn(arg, &lease);
@@ -237,8 +244,47 @@ void core_leases_tokens(struct core *c, void (*fn)(void *arg, uint64_t token), v
 		l = l->next) {
 		if (l->scope != 0) {
 			fn(arg, l->scope);
+		} else if (bearer_is_of_cluster(l->bearer)) {
+			fn(arg, l->bearer);
 		}
 	}
+}
+
+static bool scope_allows_claim(const struct node *n, uint64_t scope, const struct claim *h)
+{
+	const struct core_name name = {h->lock->name, h->lock->name_len};
+	const struct core_token *t = NULL;
+	struct access need;
+
+	(void)access_set(&need, h->shared ? VERB_SHARE : VERB_LOCK, FOLDER_LOCKS, name);
+	do {
+		t = state_token_of_scope(n->state, scope, t, n->unix_ms);
+	} while (t != NULL && !rights_allow(&t->rights, &need));
+	return t != NULL;
+}
+
+bool core_client_leases_review(struct core *c, core_lease_fn *done)
+{
+	const struct node *n = node_of_core(c);
+	bool found = false;
+
+	for (const struct cluster_lease *l = state_leases(n->state); l != NULL; l = l->next) {
+		const struct claim *h = scope_is_inherited(n, l->scope) ? l->session.claims : NULL;
+
+		for (; h != NULL; h = h->session_next) {
+			const struct core_lease_release what = {
+				.name = {h->lock->name, h->lock->name_len},
+				.token = h->token,
+				.serial = l->session.id};
+
+			if (!scope_allows_claim(n, l->scope, h)) {
+				(void)core_lease_unlock(
+					c, &(struct core_lease_ref){0}, &what, done, NULL);
+				found = true;
+			}
+		}
+	}
+	return found;
 }
 
 void core_lease_locks(struct core *c, uint64_t serial,

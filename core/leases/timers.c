@@ -24,8 +24,9 @@
 
 struct lease_timer {
 	uint64_t serial;
-	struct heap_node due; /* by the lease clock */
-	UT_hash_handle hh;    /* timers->by_serial */
+	uint64_t renewed_until_ms; /* by the lease clock, as is the next */
+	struct heap_node due;      /* earlier than that if its token ends first */
+	UT_hash_handle hh;         /* timers->by_serial */
 };
 
 /* A LeasesRenew that waits for a heartbeat round. */
@@ -107,28 +108,33 @@ uint64_t lease_timers_stamp(struct node *n)
 
 /* --- timers --------------------------------------------------------------------------------- */
 
-/* A lease ends with the token of the client mount that has made it. */
+/* A lease of a client mount ends with the last token of its scope. */
 static uint64_t token_end_ms(
 	const struct node *n, const struct lease_timers *t, const struct cluster_lease *l)
 {
-	const struct core_token *token = l->scope != 0 ? state_token(n->state, l->scope) : NULL;
+	const struct core_token *token = NULL;
+	uint64_t end_ms = 0;
 
-	if (l->scope != 0 &&
-		(token == NULL || token->revoked || token_has_expired(token, n->unix_ms))) {
-		return 0;
+	if (l->scope == 0) {
+		return UINT64_MAX;
 	}
-	return token != NULL && token->expires_unix_ms != 0
-		       ? t->clock_ms + (token->expires_unix_ms - n->unix_ms)
-		       : UINT64_MAX;
+	while ((token = state_token_of_scope(n->state, l->scope, token, n->unix_ms)) != NULL) {
+		if (token->expires_unix_ms == 0) {
+			return UINT64_MAX;
+		}
+		end_ms = MAX(end_ms, t->clock_ms + (token->expires_unix_ms - n->unix_ms));
+	}
+	return end_ms;
 }
 
 static void set_timer(const struct node *n, struct lease_timers *t, const struct cluster_lease *l,
 	uint64_t due_ms)
 {
 	const uint64_t serial = l->session.id;
+	struct lease_timer *timer = TABLE_GET(t->by_serial, serial, serial);
 
-	heap_set(&t->first, &TABLE_GET(t->by_serial, serial, serial)->due,
-		MIN(MIN(due_ms, l->until_ms), token_end_ms(n, t, l)));
+	timer->renewed_until_ms = due_ms;
+	heap_set(&t->first, &timer->due, MIN(MIN(due_ms, l->until_ms), token_end_ms(n, t, l)));
 }
 
 static void drop_timer(struct lease_timers *t, struct lease_timer *timer)
@@ -145,7 +151,7 @@ static void walk_on(const struct node *n, struct lease_timers *t)
 		const struct lease_timer *timer = TABLE_FIND(t->by_serial, l->session.id);
 		const uint64_t ttl_ms = NODE_PLANTED(PLANT_CLUSTER_LEASE_EARLY) ? 0 : l->ttl_ms;
 
-		set_timer(n, t, l, timer != NULL ? timer->due.key : t->since_ms + ttl_ms);
+		set_timer(n, t, l, timer != NULL ? timer->renewed_until_ms : t->since_ms + ttl_ms);
 	}
 	t->walk = l != NULL ? l->session.id : 0;
 }

@@ -219,7 +219,9 @@ static bool take_rights(struct node *n, const Wire__ServerView *w)
 	if (!rights_from_wire(w->rights, &rights)) {
 		return false;
 	}
-	n->link.limited_by = w->limited_by;
+	n->link.limited_by = w->limited_by != 0 ? w->limited_by : w->scope;
+	n->link.scope = w->scope;
+	n->link.was_unlimited = w->was_unlimited;
 	(void)snprintf(n->link.token_name, sizeof n->link.token_name, "%s",
 		core_token_name_is_valid(w->token_name) ? w->token_name : "");
 	free(n->rights);

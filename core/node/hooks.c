@@ -218,6 +218,9 @@ static void on_applied(void *ctx, const struct applied_command *c)
 		had_limits(ctx, c->command->token_revoke->name)) {
 		lease_timers_review(ctx);
 	}
+	if (c->command->op_case == WIRE__COMMAND__OP_TOKEN_ADD && c->command->token_add->replaces) {
+		lease_timers_review(ctx); /* the new token may expire later */
+	}
 	if (c->command->op_case == WIRE__COMMAND__OP_VALUE_SET_ATTR) {
 		caches_attr_set(ctx, c->command->value_set_attr);
 	}

@@ -1,5 +1,5 @@
 /*
- * operator.c - an operator's requests to add and revoke the tokens of client mounts, and to note
+ * operator.c - an operator's requests to add and revoke the tokens of the cluster, and to note
  * the time of a backup.
  */
 #include "include/coordfs/backup.h"
@@ -19,7 +19,8 @@ const struct core_token *core_token_find(struct core *c, uint64_t id)
 	const struct node *n = node_of_core(c);
 	const struct core_token *t = state_token(n->state, id);
 
-	if (t == NULL || t->revoked || (t->expires_unix_ms != 0 && !cluster_clock_is_known(n))) {
+	if (t == NULL || t->http || t->revoked ||
+		(t->expires_unix_ms != 0 && !cluster_clock_is_known(n))) {
 		return NULL;
 	}
 	return token_has_expired(t, n->unix_ms) ? NULL : t;
@@ -31,6 +32,11 @@ const struct core_token *core_token_after(struct core *c, const struct core_toke
 		t = state_token_after(node_of_core(c)->state, t);
 	} while (t != NULL && t->revoked);
 	return t;
+}
+
+uint64_t core_tokens_version(struct core *c)
+{
+	return state_tokens_version(node_of_core(c)->state);
 }
 
 void core_token_clients(struct core *c, void (*fn)(void *arg, uint64_t id), void *arg)
@@ -63,6 +69,9 @@ static enum status propose(
 	if (n->stopping || !node_lives(n) || !cluster_clock_is_known(n)) {
 		return n->stopping ? ST_SHUTDOWN : ST_LOST;
 	}
+	if (format > WIRE_FORMAT_OLDEST_PEER && members_lacking(n, format) != 0) {
+		return ST_TOO_OLD;
+	}
 	command->format = format;
 	packed = xmalloc(wire__command__get_packed_size(command));
 	change = xmalloc(sizeof *change);
@@ -72,26 +81,50 @@ static enum status propose(
 	return ST_WAITING;
 }
 
-enum status core_token_add(
-	struct core *c, const struct core_token *t, core_token_fn *done, void *arg)
+static enum status propose_add(
+	struct node *n, const struct core_token *t, bool replaces, core_token_fn *done, void *arg)
 {
-	struct node *n = node_of_core(c);
 	struct rights_wire rights;
 	Wire__ClientToken w;
+	Wire__Command *command = WIRE_COMMAND(TOKEN_ADD, token_add, &w);
 
 	token_to_wire(t, &w, &rights);
 	w.created_unix_ms = n->unix_ms;
-	return propose(
-		n, WIRE_COMMAND(TOKEN_ADD, token_add, &w), WIRE_FORMAT_LIVE_TOKENS, done, arg);
+	w.replaces = replaces;
+	return propose(n, command, token_format(command), done, arg);
+}
+
+enum status core_token_add(
+	struct core *c, const struct core_token *t, core_token_fn *done, void *arg)
+{
+	return propose_add(node_of_core(c), t, false, done, arg);
+}
+
+enum status core_token_replace(
+	struct core *c, const struct core_token *t, core_token_fn *done, void *arg)
+{
+	return propose_add(node_of_core(c), t, true, done, arg);
+}
+
+static enum status propose_revoke(
+	struct node *n, const char *name, bool only_old, core_token_fn *done, void *arg)
+{
+	Wire__TokenRevoke w = WIRE__TOKEN_REVOKE__INIT;
+	Wire__Command *command = WIRE_COMMAND(TOKEN_REVOKE, token_revoke, &w);
+
+	w.name = (char *)(uintptr_t)name; /* packing only reads it */
+	w.only_old = only_old;
+	return propose(n, command, token_format(command), done, arg);
 }
 
 enum status core_token_revoke(struct core *c, const char *name, core_token_fn *done, void *arg)
 {
-	Wire__TokenRevoke w = WIRE__TOKEN_REVOKE__INIT;
+	return propose_revoke(node_of_core(c), name, false, done, arg);
+}
 
-	w.name = (char *)(uintptr_t)name; /* packing only reads it */
-	return propose(node_of_core(c), WIRE_COMMAND(TOKEN_REVOKE, token_revoke, &w),
-		WIRE_FORMAT_CLIENTS, done, arg);
+enum status core_token_revoke_old(struct core *c, const char *name, core_token_fn *done, void *arg)
+{
+	return propose_revoke(node_of_core(c), name, true, done, arg);
 }
 
 enum status core_backup_saved(struct core *c, core_backup_fn *done, void *arg)

@@ -417,7 +417,8 @@ struct core_queue_op *core_lease_receipt(struct core *c, uint64_t lease,
 	return queue_op_begin(n, &w.command, done, arg);
 }
 
-/* Each node has its own tokens, so the node that has served a lease last decides. */
+/* Each node has its own token file. For such a token, the node that has served a lease last
+ * decides. */
 void core_leased_messages_review(struct core *c,
 	bool (*is_refused)(void *arg, uint64_t bearer, struct core_name queue), void *arg)
 {
@@ -428,7 +429,8 @@ void core_leased_messages_review(struct core *c,
 		const struct cluster_lease *l = state_lease(n->state, m->lease);
 		uint64_t id = m->id;
 
-		if (l != NULL && l->session.node == n->o.raft.id &&
+		if (l != NULL &&
+			(l->session.node == n->o.raft.id || bearer_is_of_cluster(l->bearer)) &&
 			is_refused(arg, l->bearer,
 				(struct core_name){m->queue->name, m->queue->name_len})) {
 			give_back(n, &(struct leased_ids){

@@ -112,8 +112,7 @@ static bool may_see_id(const struct node *n, const struct core_report_reader *re
 	const struct cluster_lease *l)
 {
 	const bool is_own = reader->lease_owner != NULL &&
-			    strcmp(reader->lease_owner, l->owner) == 0 &&
-			    l->scope == n->link.limited_by;
+			    strcmp(reader->lease_owner, l->owner) == 0 && l->scope == n->link.scope;
 
 	return is_own || (reader->is_operator && n->link.limited_by == 0);
 }

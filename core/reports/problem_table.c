@@ -134,10 +134,10 @@ static const struct problem_row rows[PROBLEMS_] = {
 	[PROBLEM_TOKEN_QUOTA] = {"token_quota", "token", "token", PROBLEM_CRITICAL, SEEN_BY_ALL,
 		"CoordfsTokenQuota", "1m", "its quota is nearly full",
 		"consume messages or remove values that count for this token; or raise its quota: "
-		"give its clients a token with a larger --quota, or change quota= in the file of "
+		"replace it by a token with a larger --quota, or change quota= in the file of "
 		"HTTP tokens",
-		.cause = "90 % of the quota of a token are used. Each node reports client tokens "
-			 "and its own HTTP tokens, and a client its own token",
+		.cause = "90 % of the quota of a token are used. Each node reports the tokens of "
+			 "the cluster and of its own file, and a client its own token",
 		.see = "guide/access.md#rules-for-tokens"},
 	[PROBLEM_STORE_FAULT] = {"store_fault", "store", "node", PROBLEM_CRITICAL, SEEN_BY_MACHINE,
 		"CoordfsStoreFault", "30s", "Redis cannot be used",
@@ -277,9 +277,11 @@ static const struct problem_row rows[PROBLEMS_] = {
 		.cause = "`--http-cert` or `--store-cert` expires within 14 days, or has expired"},
 	[PROBLEM_TOKEN_EXPIRES] = {"token_expires", "token", "token", PROBLEM_WARNING, SEEN_BY_ALL,
 		"CoordfsTokenExpires", "0s", "expires soon, or has expired",
-		"give its clients a new token (`coordctl token --client`), and revoke this one",
-		.cause = "a token for clients expires within 14 days, or has expired and is still "
-			 "listed; only nodes report it"},
+		"make a new token of this name with `coordctl token --replace`, hand it out, and "
+		"run `coordctl token revoke --old`",
+		.cause =
+			"a token expires within 14 days, or has expired and is still listed. Nodes "
+			"report the tokens of the cluster, and each machine those of its own file"},
 	[PROBLEM_SHARE_IN_FLIGHT] = {"share_in_flight", "share", "node", PROBLEM_WARNING,
 		SEEN_BY_MACHINE, "CoordfsShareInFlight", "1m",
 		"a caller is near its share of the messages in flight",

@@ -297,12 +297,12 @@ static void find_departures(const struct problems *p)
 }
 
 /* Several tokens may have one name, which has one series in the metrics. */
-static bool has_quota_problem(const struct problems *p, struct core_name token)
+static bool has_problem(const struct problems *p, enum core_problem what, struct core_name token)
 {
 	for (size_t i = p->found->n; i > 0; i--) {
 		const struct problem *found = p->found->at[i - 1].object;
 
-		if (found->what != PROBLEM_TOKEN_QUOTA) {
+		if (found->what != what) {
 			break;
 		}
 		if (found->name.len == token.len &&
@@ -318,7 +318,7 @@ static void find_quota(const struct problems *p, const char *token, const struct
 	const struct problem found = {.what = PROBLEM_TOKEN_QUOTA, .name = {token, strlen(token)}};
 	const uint64_t used = r->quota != 0 ? quota_used(p->node, r) : 0;
 
-	if (quota_is_near(used, r->quota) && !has_quota_problem(p, found.name)) {
+	if (quota_is_near(used, r->quota) && !has_problem(p, found.what, found.name)) {
 		add(p, found, "%s take %" PRIu64 " KiB of its quota of %" PRIu64 " KiB",
 			quota_is_own(p->node, r) ? "the messages and values that it may write"
 						 : "all messages and values of the cluster",
@@ -326,7 +326,7 @@ static void find_quota(const struct problems *p, const char *token, const struct
 	}
 }
 
-/* Each node knows its own HTTP tokens. A client knows no client token but its own. */
+/* Each node knows the HTTP tokens of its own file. A client knows no client token but its own. */
 static void find_quotas(const struct problems *p)
 {
 	const struct node *n = p->node;
@@ -347,23 +347,42 @@ static void find_quotas(const struct problems *p)
 	}
 }
 
+static void find_expiry(const struct problems *p, const struct core_token *t, bool of_file)
+{
+	/* The default name in a file is a hash, by which a reader could test a guess of the token.
+	 */
+	const char *name = t->is_unnamed ? "(unnamed)" : t->name;
+	const char *users = t->http ? "requests" : "clients";
+	struct problem found = {.what = PROBLEM_TOKEN_EXPIRES, .name = {name, strlen(name)}};
+	const uint64_t now_ms = p->node->unix_ms;
+
+	if (t->revoked || !token_has_expired(t, now_ms + EXPIRY_WARNING_MS) ||
+		has_problem(p, found.what, found.name)) {
+		return;
+	}
+	if (of_file) {
+		found.advice = "change expires= in the file of --http-token on each server, or "
+			       "remove the token there";
+	}
+	if (token_has_expired(t, now_ms)) {
+		add(p, found, "has expired: its %s are refused", users);
+	} else {
+		add(p, found, "expires in %s: then its %s are refused",
+			span_of(t->expires_unix_ms - now_ms).text, users);
+	}
+}
+
 static void find_tokens(const struct problems *p)
 {
 	const struct node *n = p->node;
 	const struct core_token *t = NULL;
 
 	while ((t = state_token_after(n->state, t)) != NULL) {
-		const struct problem found = {
-			.what = PROBLEM_TOKEN_EXPIRES, .name = {t->name, strlen(t->name)}};
-
-		if (t->revoked) {
-			continue;
-		}
-		if (token_has_expired(t, n->unix_ms)) {
-			add(p, found, "has expired: its clients are refused");
-		} else if (token_has_expired(t, n->unix_ms + EXPIRY_WARNING_MS)) {
-			add(p, found, "expires in %s: then its clients are refused",
-				span_of(t->expires_unix_ms - n->unix_ms).text);
+		find_expiry(p, t, false);
+	}
+	for (size_t i = 0; i < n->n_bearers; i++) {
+		if (!bearer_is_of_cluster(n->bearers[i].id)) {
+			find_expiry(p, &n->bearers[i], true);
 		}
 	}
 }

@@ -463,6 +463,15 @@ static bool may_use(const struct check *c, const Wire__SessionUse *w)
 				    : may_any(c->rights, VERB_READ, FOLDER_CACHE, c->lacks);
 }
 
+/* In scope 0, cluster_lease_of() finds only the leases that the client has kept. */
+static bool may_name_scope(const struct state *s, const Wire__Command *cmd)
+{
+	const struct core_token *t = state_token(s, cmd->limited_by);
+
+	return cmd->lease->scope == state_scope(s, cmd->limited_by) ||
+	       (cmd->lease->scope == 0 && t != NULL && t->was_unlimited);
+}
+
 /* The leases of a client with limits are its token's own. Before format 10, they have no longer ttl
  * than that allows. */
 static bool may_use_lease(const struct check *c, const Wire__Command *cmd)
@@ -471,7 +480,7 @@ static bool may_use_lease(const struct check *c, const Wire__Command *cmd)
 
 	(void)access_set(c->lacks, VERB_LOCK, FOLDER_LOCKS, NO_NAME);
 	return w == NULL ||
-	       (w->scope == cmd->limited_by &&
+	       (may_name_scope(c->state, cmd) &&
 		       (c->rights->max_ttl_ms == 0 || cmd->format >= WIRE_FORMAT_LONG_LEASES ||
 			       (w->max_ttl_ms != 0 && w->max_ttl_ms <= c->rights->max_ttl_ms)));
 }

@@ -32,7 +32,7 @@
  *   value_table.c  values by number and name
  *   data.c      the bytes of a value
  *   value_snapshot.c, value_restore.c
- *   token.c     the tokens of client mounts
+ *   token.c     the tokens of client mounts and of the HTTP API
  *   access.c    which right each command and each object needs
  *   shares.c    what each token has made
  *   listing.c   walks the locks while they change
@@ -158,7 +158,8 @@ struct state {
 	uint64_t backup_unix_ms;   /* of the last BackupSaved */
 	uint64_t restored_unix_ms; /* state_restored_unix_ms() */
 
-	struct token *tokens; /* owned; by id, and in the order of the log */
+	struct token *tokens;    /* owned; by id, and in the order of the log */
+	uint64_t tokens_version; /* the index of their last change, or of the snapshot */
 
 	struct share unlimited;        /* of callers without limits */
 	struct share *shares;          /* owned; of tokens, by name */
@@ -276,8 +277,8 @@ void claim_set_tasks(struct claim *c, const Wire__Task *task, const Wire__Task *
 /* --- token.c ------------------------------------------------------------------------------ */
 
 enum status token_apply(struct state *s, const struct session *of, const Wire__Command *cmd);
-/* Add the token of a command or a snapshot, if it is valid and new. */
-enum status token_insert(struct state *s, const Wire__ClientToken *w);
+/* Add the token of a snapshot, if it is valid and new. */
+enum status token_restore(struct state *s, const Wire__ClientToken *w);
 void tokens_put(struct state_snapshot *snap);
 void tokens_fini(struct state *s);
 
@@ -505,9 +506,6 @@ void claim_renew(struct claim *c, uint64_t seq);
 /* --- cluster_lease.c ---------------------------------------------------------------------- */
 
 struct cluster_lease *cluster_lease_find(const struct state *s, uint64_t serial);
-/* The same, but also NULL if the token of the command's sender may not use the lease. */
-struct cluster_lease *cluster_lease_for(
-	const struct state *s, const Wire__Command *cmd, uint64_t serial);
 /* The next four are for a command with `lease`. NULL: that lease does not exist. */
 struct cluster_lease *cluster_lease_of(const struct state *s, const Wire__Command *cmd);
 /* Not ST_OK: the command is refused. */

@@ -614,7 +614,7 @@ static int restore_record(struct state_restore *r, const Wire__SnapRecord *w)
 	case WIRE__SNAP_RECORD__RECORD_MEMBER:
 		return restore_member(r, w->member);
 	case WIRE__SNAP_RECORD__RECORD_TOKEN:
-		return advance(r, RESTORE_MEMBERS) && token_insert(r->state, w->token) == ST_OK
+		return advance(r, RESTORE_MEMBERS) && token_restore(r->state, w->token) == ST_OK
 			       ? 0
 			       : -EBADMSG;
 	case WIRE__SNAP_RECORD__RECORD_PUSH_KEYS:

@@ -411,14 +411,22 @@ const struct session *state_maker_session(const struct state *s, const struct co
 /* Remove all ephemeral values, outside of the log: for the restore of a backup. */
 void state_drop_ephemeral(struct state *s);
 
-/* The tokens of client mounts, expired or not: see coordfs/token.h. NULL: there is none. */
+/* The tokens of the cluster, expired or not: see coordfs/token.h. NULL: there is none. */
 const struct core_token *state_token(const struct state *s, uint64_t id);
 const struct core_token *state_token_after(const struct state *s, const struct core_token *after);
+uint64_t state_tokens_version(const struct state *s);
+/* token_scope() of the token `id`; `id` itself if there is no such token. */
+uint64_t state_scope(const struct state *s, uint64_t id);
+/* The next client token of this scope that is valid at `unix_ms`. `after` NULL: the first. */
+const struct core_token *state_token_of_scope(
+	const struct state *s, uint64_t scope, const struct core_token *after, uint64_t unix_ms);
 size_t state_n_tokens(const struct state *s); /* with revoked and expired ones */
 static inline bool token_has_expired(const struct core_token *t, uint64_t unix_ms)
 {
 	return t->expires_unix_ms != 0 && t->expires_unix_ms <= unix_ms;
 }
+/* The format in which to send a command that adds or revokes a token. */
+uint32_t token_format(const Wire__Command *cmd);
 /* The result points into the token, and into `ret_rights`. */
 void token_to_wire(
 	const struct core_token *from, Wire__ClientToken *ret_wire, struct rights_wire *ret_rights);

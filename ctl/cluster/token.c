@@ -1,10 +1,11 @@
 /*
- * token.c - coordctl token --client, token list and token revoke.
+ * token.c - coordctl token --client and --http, token list and token revoke.
  */
 #include "ctl/cluster/token.h"
 
 #include <stdio.h>
 
+#include "common/roles.h"
 #include "core/wire.h"
 #include "ctl/table.h"
 
@@ -24,9 +25,28 @@ static void list_voters(struct client *c, struct wire_buf *ret_list)
 	wire_buf_append(ret_list, "", 1);
 }
 
-bool token_has_limits(const struct ctl *ctl)
+void token_check_options(const struct ctl *ctl)
 {
-	return ctl->allow[0] != NULL || ctl->max_ttl_ms != 0 || ctl->quota != 0;
+	const bool is_stored = ctl->client || ctl->http;
+
+	if (ctl->client && ctl->http) {
+		ctl_usage("--client does not go with --http: make a token of each kind");
+	}
+	if (ctl->name != NULL && !is_stored) {
+		ctl_usage("--name needs --client or --http");
+	}
+	if ((ctl->allow[0] != NULL || ctl->max_ttl_ms != 0 || ctl->quota != 0) && !is_stored) {
+		ctl_usage("--allow, --max-ttl and --quota need --client or --http");
+	}
+	if (ctl->role != ROLE_NONE && !ctl->http) {
+		ctl_usage("--role needs --http");
+	}
+	if (ctl->replaces && ctl->name == NULL) {
+		ctl_usage("--replace needs --name");
+	}
+	if (ctl->secret_file != NULL && is_stored) {
+		ctl_usage("--secret-file does not go with %s", ctl->http ? "--http" : "--client");
+	}
 }
 
 static void add_limits(const struct ctl *ctl, cJSON *body)
@@ -42,6 +62,9 @@ static void add_limits(const struct ctl *ctl, cJSON *body)
 		}
 		(void)cJSON_AddItemToArray(allow, cJSON_CreateString(*rule));
 	}
+	if (ctl->role != ROLE_NONE) {
+		(void)cJSON_AddStringToObject(body, "role", role_name((enum api_role)ctl->role));
+	}
 	if (ctl->max_ttl_ms != 0) {
 		(void)cJSON_AddNumberToObject(body, "max_ttl", (double)ctl->max_ttl_ms / 1000);
 	}
@@ -50,12 +73,34 @@ static void add_limits(const struct ctl *ctl, cJSON *body)
 	}
 }
 
-static struct answer ask_to_revoke(struct client *c, const char *name)
+static struct answer ask_to_revoke(struct client *c, const char *name, bool only_old)
 {
 	cJSON *body = cJSON_CreateObject();
 
 	(void)cJSON_AddStringToObject(body, "name", name);
-	return client_must(c, "/token/revoke", body);
+	return client_must(c, only_old ? "/token/revoke/old" : "/token/revoke", body);
+}
+
+/* An older node ignores "replace", and would make a token with all rights for a mistyped name. */
+static void need_replacements(struct client *c)
+{
+	CLEANUP(answer_fini) struct answer a = client_must(c, "/token/list", NULL);
+
+	if (!cJSON_HasObjectItem(a.json, "http_tokens")) {
+		ctl_fail(CTL_FAILED, "the node runs an older release: upgrade all nodes first");
+	}
+}
+
+static void advise_to_revoke(const cJSON *made)
+{
+	(void)fputs("coordctl: the old token is still valid. When all its users have the new one, ",
+		stderr);
+	if (ctl_is(made, "in_file")) {
+		(void)fputs("remove it from the file of --http-token on each server\n", stderr);
+	} else {
+		(void)fprintf(
+			stderr, "run: coordctl token revoke --old %s\n", ctl_text(made, "name"));
+	}
 }
 
 void token_create(const struct ctl *ctl, struct client *c, const char *name, const uint64_t *ttl_ms)
@@ -66,15 +111,28 @@ void token_create(const struct ctl *ctl, struct client *c, const char *name, con
 	struct answer a;
 
 	add_limits(ctl, body);
-	list_voters(c, &voters);
+	if (ctl->client) {
+		list_voters(c, &voters);
+	}
+	if (ctl->replaces) {
+		need_replacements(c);
+		(void)cJSON_AddTrueToObject(body, "replace");
+	}
 	if (name != NULL) {
 		(void)cJSON_AddStringToObject(body, "name", name);
 	}
 	if (ttl_ms != NULL) {
 		(void)cJSON_AddNumberToObject(body, "ttl", (double)*ttl_ms / 1000);
 	}
-	a = client_must(c, "/token/create", body);
-	if (ctl->json) {
+	a = client_must(c, ctl->http ? "/token/create/http" : "/token/create", body);
+	if (ctl->replaces && !ctl->json) {
+		advise_to_revoke(a.json);
+	}
+	if (ctl->http && ctl->json) {
+		(void)fputs(a.text, stdout);
+	} else if (ctl->http) {
+		(void)printf("%s\n", ctl_text(a.json, "token"));
+	} else if (ctl->json) {
 		(void)cJSON_AddStringToObject(a.json, "connect", (const char *)voters.data);
 		text = cJSON_PrintUnformatted(a.json);
 		(void)printf("%s\n", text);
@@ -99,7 +157,10 @@ static void add_rights(struct table *t, const cJSON *token)
 	const cJSON *allow = cJSON_GetObjectItemCaseSensitive(token, "allow"), *rule;
 	char text[64];
 
-	if (allow == NULL) {
+	if (cJSON_HasObjectItem(token, "role")) {
+		(void)snprintf(text, sizeof text, "role=%s", ctl_text(token, "role"));
+		add_right(t, text);
+	} else if (allow == NULL) {
 		add_right(t, "all");
 	}
 	cJSON_ArrayForEach(rule, allow)
@@ -116,47 +177,41 @@ static void add_rights(struct table *t, const cJSON *token)
 	}
 }
 
-static void print_tokens(const cJSON *tokens)
+static void add_tokens(struct table *t, const cJSON *tokens)
 {
-	struct table t = {.columns = 5};
 	const cJSON *token;
 	char time[32];
+
+	cJSON_ArrayForEach(token, tokens)
+	{
+		const double expires = ctl_number(token, "expires");
+
+		table_add_text(t, ctl_text(token, "name"));
+		table_add(t, "%s%s", table_time(ctl_number(token, "created"), time),
+			ctl_is(token, "old") ? " (old)" : "");
+		table_add(t, "%s%s", expires == 0 ? "never" : table_time(expires, time),
+			ctl_is(token, "expired") ? " (expired)" : "");
+		if (cJSON_HasObjectItem(token, "role")) {
+			table_add(t, "HTTP");
+		} else {
+			table_add(t, "%.0f", ctl_number(token, "clients"));
+		}
+		add_rights(t, token);
+	}
+}
+
+static void print_tokens(const cJSON *list)
+{
+	struct table t = {.columns = 5};
 
 	table_add(&t, "NAME");
 	table_add(&t, "CREATED");
 	table_add(&t, "EXPIRES");
 	table_add(&t, "CLIENTS");
 	table_add(&t, "RIGHTS");
-	cJSON_ArrayForEach(token, tokens)
-	{
-		const double expires = ctl_number(token, "expires");
-
-		table_add_text(&t, ctl_text(token, "name"));
-		table_add(&t, "%s", table_time(ctl_number(token, "created"), time));
-		table_add(&t, "%s%s", expires == 0 ? "never" : table_time(expires, time),
-			ctl_is(token, "expired") ? " (expired)" : "");
-		table_add(&t, "%.0f", ctl_number(token, "clients"));
-		add_rights(&t, token);
-	}
+	add_tokens(&t, cJSON_GetObjectItemCaseSensitive(list, "tokens"));
+	add_tokens(&t, cJSON_GetObjectItemCaseSensitive(list, "http_tokens"));
 	table_print(&t);
-}
-
-static void warn_of_leases(const cJSON *tokens)
-{
-	const cJSON *token;
-
-	(void)fflush(stdout); /* only for the order of the lines */
-	cJSON_ArrayForEach(token, tokens)
-	{
-		const double leases = ctl_number(token, "leases");
-
-		if (leases > 0) {
-			(void)fprintf(stderr,
-				"coordctl: the token %s has %.0f lease%s, which a new token cannot "
-				"take over\n",
-				ctl_text(token, "name"), leases, leases > 1 ? "s" : "");
-		}
-	}
 }
 
 int ctl_token_list(const struct ctl *ctl)
@@ -167,10 +222,7 @@ int ctl_token_list(const struct ctl *ctl)
 	if (ctl->json) {
 		(void)fputs(a.text, stdout);
 	} else {
-		const cJSON *tokens = cJSON_GetObjectItemCaseSensitive(a.json, "tokens");
-
-		print_tokens(tokens);
-		warn_of_leases(tokens);
+		print_tokens(a.json);
 	}
 	return CTL_OK;
 }
@@ -179,14 +231,22 @@ int ctl_token_revoke(const struct ctl *ctl)
 {
 	CLEANUP(client_freep) struct client *c = client_new(ctl->socket);
 	const char *name = ctl->operands[0];
-	CLEANUP(answer_fini) struct answer a = ask_to_revoke(c, name);
+	CLEANUP(answer_fini) struct answer a = ask_to_revoke(c, name, ctl->only_old);
+	const bool in_file = ctl_is(a.json, "in_file");
 
 	if (ctl->json) {
 		(void)fputs(a.text, stdout);
-	} else {
-		(void)printf("The token %s is revoked. Its clients are cut off, and lose their "
-			     "locks and jobs.\n",
+	} else if (in_file) {
+		(void)fprintf(stderr,
+			"coordctl: revoked in the cluster, but a token %s in the file of "
+			"--http-token is still valid: remove it on each server\n",
 			name);
+	} else if (ctl->only_old) {
+		(void)printf("Only the newest token of %s is valid now.\n", name);
+	} else {
+		(void)printf("The token %s is revoked. Its %s, and lose their locks and jobs.\n",
+			name,
+			ctl_is(a.json, "http") ? "programs are refused" : "clients are cut off");
 	}
-	return CTL_OK;
+	return in_file ? CTL_NO : CTL_OK;
 }

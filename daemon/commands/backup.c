@@ -241,6 +241,12 @@ int ctl_backup(const struct ctl *ctl)
 	return left_out > 0 ? CTL_NO : CTL_OK;
 }
 
+static void print_valid(const struct core_token *t)
+{
+	(void)fprintf(stderr, "coordctl: the %s token %s is valid again\n",
+		t->http ? "HTTP" : "client", t->name);
+}
+
 int ctl_restore(const struct ctl *ctl)
 {
 	const char *dir = ctl->dir, *addr = ctl->address, *file = ctl->operands[0];
@@ -262,7 +268,7 @@ int ctl_restore(const struct ctl *ctl)
 		(void)dup2(spool, STDIN_FILENO); /* cannot fail; error messages name the file */
 		file = "/dev/stdin";
 	}
-	if (backup_restore(file, dir, addr, &node, err, sizeof err) < 0) {
+	if (backup_restore(file, dir, addr, print_valid, &node, err, sizeof err) < 0) {
 		ctl_fail(CTL_FAILED, "%s", err);
 	}
 	(void)printf(
@@ -271,7 +277,7 @@ int ctl_restore(const struct ctl *ctl)
 			: "node %llu of a new cluster: start it, with 'coordctl init' or by hand, "
 			  "and let others join it\n",
 		(unsigned long long)node);
-	(void)fputs("coordctl: client tokens that were revoked after the backup are valid again, "
+	(void)fputs("coordctl: tokens that were revoked after the backup are valid again, "
 		    "and newer ones are unknown: check 'coordctl token list' when the node runs\n",
 		stderr);
 	return CTL_OK;

@@ -119,16 +119,8 @@ int ctl_token(const struct ctl *ctl)
 {
 	struct client *c = client_new(ctl->socket);
 
-	if (ctl->name != NULL && !ctl->client) {
-		ctl_usage("--name needs --client");
-	}
-	if (token_has_limits(ctl) && !ctl->client) {
-		ctl_usage("--allow, --max-ttl and --quota need --client");
-	}
-	if (ctl->secret_file != NULL && ctl->client) {
-		ctl_usage("--secret-file does not go with --client");
-	}
-	if (ctl->client) {
+	token_check_options(ctl);
+	if (ctl->client || ctl->http) {
 		token_create(ctl, c, ctl->name, ctl->has_ttl ? &ctl->ttl_ms : NULL);
 	} else {
 		client_need_server(c);

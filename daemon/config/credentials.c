@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <nettle/base64.h>
 #include <nettle/memops.h>
 #include <stdio.h>
 
@@ -16,6 +17,11 @@
 #include "common/textfile.h"
 
 #define TOKEN_BYTES_MIN 16
+#define PREFIX "cfh_"
+#define PREFIX_CHARS (sizeof PREFIX - 1)
+
+_Static_assert(
+	PREFIX_CHARS + (size_t)HTTP_TOKEN_RANDOM_BYTES / 3 * 4 == HTTP_TOKEN_CHARS, "base64");
 
 static void hash_of(const char *text, uint8_t ret_hash[TOKEN_KEY_BYTES])
 {
@@ -44,17 +50,34 @@ const struct core_token *credentials_find(const struct credentials *c, const cha
 	uint8_t hash[TOKEN_KEY_BYTES];
 	const struct core_token *t;
 
-	if (text == NULL) {
+	if (text == NULL || c->n_tokens == 0) {
 		return NULL;
 	}
 	hash_of(text, hash);
 	t = core_tokens_search(c->tokens, c->n_tokens, id_of(hash));
+	if (t == NULL) {
+		t = core_tokens_search(c->tokens, c->n_tokens, id_of(hash) | BEARER_OF_CLUSTER);
+	}
 	return t != NULL && memeql_sec(t->keys.peer, hash, sizeof hash) ? t : NULL;
 }
 
-enum api_role credentials_role(const struct credentials *c, const struct core_token *t)
+void http_token_make(const uint8_t random[HTTP_TOKEN_RANDOM_BYTES],
+	char ret_text[HTTP_TOKEN_CHARS + 1], struct core_token *ret_record)
 {
-	return t != NULL ? c->roles[t - c->tokens] : ROLE_NONE;
+	struct base64_encode_ctx ctx;
+
+	memcpy(ret_text, PREFIX, PREFIX_CHARS);
+	base64url_encode_init(&ctx);
+	(void)base64_encode_update(&ctx, ret_text + PREFIX_CHARS, HTTP_TOKEN_RANDOM_BYTES, random);
+	ret_text[HTTP_TOKEN_CHARS] = '\0';
+	hash_of(ret_text, ret_record->keys.peer);
+	ret_record->id = id_of(ret_record->keys.peer) | BEARER_OF_CLUSTER;
+}
+
+bool http_token_has_form(const char *text)
+{
+	return text != NULL && strncmp(text, PREFIX, PREFIX_CHARS) == 0 &&
+	       strlen(text) == HTTP_TOKEN_CHARS;
 }
 
 /* All lines with the same token count together. */
@@ -66,48 +89,54 @@ static struct core_token *add_token(struct credentials *c, enum api_role role, c
 	hash_of(text, hash);
 	for (size_t i = 0; i < c->n_tokens; i++) {
 		if (memcmp(c->tokens[i].keys.peer, hash, sizeof hash) == 0) {
-			c->roles[i] = MAX(c->roles[i], role);
+			c->tokens[i].role = MAX(c->tokens[i].role, role);
 			return &c->tokens[i];
 		}
 	}
 	c->n_tokens++;
 	c->tokens = xrealloc(c->tokens, c->n_tokens * sizeof *c->tokens);
-	c->roles = xrealloc(c->roles, c->n_tokens * sizeof *c->roles);
-	c->roles[c->n_tokens - 1] = role;
 	t = &c->tokens[c->n_tokens - 1];
-	*t = (struct core_token){.id = id_of(hash)};
+	*t = (struct core_token){.id = id_of(hash), .http = true, .role = role, .is_unnamed = true};
 	memcpy(t->keys.peer, hash, sizeof hash);
 	(void)snprintf(t->name, sizeof t->name, "http-%012" PRIx64, t->id & 0xffffffffffff);
 	return t;
 }
 
-struct token_place {
-	uint64_t id;
-	size_t at;
-};
-
 static int by_id(const void *a, const void *b)
 {
-	const struct token_place *x = a, *y = b;
+	const struct core_token *x = a, *y = b;
 
 	return (x->id > y->id) - (x->id < y->id);
 }
 
-/* There is at least one. */
 static void sort_tokens(struct credentials *c)
 {
-	CLEANUP(freep) struct token_place *order = xcalloc(c->n_tokens, sizeof *order);
-	CLEANUP(freep) struct core_token *tokens = xmemdup(c->tokens, c->n_tokens * sizeof *tokens);
-	CLEANUP(freep) enum api_role *roles = xmemdup(c->roles, c->n_tokens * sizeof *roles);
+	if (c->n_tokens > 0) {
+		qsort(c->tokens, c->n_tokens, sizeof *c->tokens, by_id);
+	}
+}
 
-	for (size_t i = 0; i < c->n_tokens; i++) {
-		order[i] = (struct token_place){tokens[i].id, i};
+void credentials_copy_cluster(struct credentials *c, struct core *core)
+{
+	const struct core_token *t = NULL;
+	size_t more = 0;
+
+	while (c->n_tokens > 0 && bearer_is_of_cluster(c->tokens[c->n_tokens - 1].id)) {
+		c->n_tokens--; /* their ids are the largest */
 	}
-	qsort(order, c->n_tokens, sizeof *order, by_id);
-	for (size_t i = 0; i < c->n_tokens; i++) {
-		c->tokens[i] = tokens[order[i].at];
-		c->roles[i] = roles[order[i].at];
+	while ((t = core_token_after(core, t)) != NULL) {
+		more += t->http;
 	}
+	if (more == 0) {
+		return;
+	}
+	c->tokens = xrealloc(c->tokens, (c->n_tokens + more) * sizeof *c->tokens);
+	while ((t = core_token_after(core, t)) != NULL) {
+		if (t->http) {
+			c->tokens[c->n_tokens++] = *t;
+		}
+	}
+	sort_tokens(c);
 }
 
 static bool is_token(const char *text)
@@ -156,6 +185,7 @@ static const char *add_word(struct core_token *t, const char *word)
 	}
 	if (strncmp(word, "name=", key_len) == 0) {
 		(void)snprintf(t->name, sizeof t->name, "%s", value);
+		t->is_unnamed = false;
 		return core_token_name_is_valid(value)
 			       ? NULL
 			       : "name= takes 1 to 63 letters, digits, '.', '_' and '-', with a "
@@ -179,6 +209,24 @@ static bool begins_with_rule_or_setting(const char *text)
 
 	word[strcspn(word, TEXTFILE_BLANKS)] = '\0';
 	return add_word(&scratch, word) == NULL;
+}
+
+/* A setting with a wrong value counts too. */
+static bool has_rule_or_setting(const char *line)
+{
+	bool found = false;
+
+	while (!found && *line != '\0') {
+		line += strcspn(line, TEXTFILE_BLANKS);
+		line += strspn(line, TEXTFILE_BLANKS);
+		found = strncmp(line, "name=", strlen("name=")) == 0 ||
+			begins_with_rule_or_setting(line);
+		for (size_t i = 0; i < ARRAY_SIZE(settings); i++) {
+			found = found ||
+				strncmp(line, settings[i].key, strlen(settings[i].key)) == 0;
+		}
+	}
+	return found;
 }
 
 /* Add "TOKEN WORD...". Returns NULL, or what is wrong with a word. */
@@ -217,6 +265,9 @@ static int read_tokens(struct credentials *c, const char *file, char *err, size_
 				     : textfile_refuse(&here,
 					       "has a wrong rule or setting after its token: %s",
 					       wrong);
+		} else if (role == ROLE_NONE && has_rule_or_setting(line)) {
+			rc = textfile_refuse(&here, "has a rule or setting, but no role: begin it "
+						    "with read, work or admin");
 		} else if (role == ROLE_NONE && n == 0 && is_phrase(line) &&
 			   textfile_line(&f) == NULL) {
 			(void)add_token(c, ROLE_ADMIN, line);
@@ -303,9 +354,7 @@ int credentials_read(const struct credentials_files *files, struct credentials *
 	if (rc == 0 && files->metrics_token != NULL) {
 		rc = read_single_token(&c, files->metrics_token, err, err_size);
 	}
-	if (c.n_tokens > 0) {
-		sort_tokens(&c);
-	}
+	sort_tokens(&c);
 	if (rc == 0 && files->certificate != NULL) {
 		rc = read_certificate(&c, files, err, err_size);
 	}
@@ -320,7 +369,6 @@ int credentials_read(const struct credentials_files *files, struct credentials *
 void credentials_fini(struct credentials *c)
 {
 	free(c->tokens);
-	free(c->roles);
 	free(c->certificate);
 	free(c->key);
 	*c = (struct credentials){0};

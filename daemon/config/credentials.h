@@ -19,7 +19,7 @@
 #include "common/roles.h"
 
 struct credentials_files {
-	const char *tokens;        /* NULL: clients need no token */
+	const char *tokens;        /* NULL: none */
 	const char *metrics_token; /* one more, for reports only; NULL: none */
 	const char *certificate;   /* NULL: the node's own */
 	const char *key;           /* of `certificate` */
@@ -28,7 +28,6 @@ struct credentials_files {
 /* All is owned. */
 struct credentials {
 	struct core_token *tokens; /* sorted by id */
-	enum api_role *roles;      /* of each token */
 	size_t n_tokens;
 	char *certificate; /* in PEM, like `key` */
 	char *key;
@@ -41,7 +40,18 @@ void credentials_fini(struct credentials *c);
 
 /* Find the token that a client has shown, even if it has expired. `text` may be NULL. */
 const struct core_token *credentials_find(const struct credentials *c, const char *text);
-/* `t`: one of `c->tokens`, or NULL. */
-enum api_role credentials_role(const struct credentials *c, const struct core_token *t);
+
+/* --- HTTP tokens of the cluster ------------------------------------------------------------- */
+
+#define HTTP_TOKEN_RANDOM_BYTES 30u
+#define HTTP_TOKEN_CHARS 44u /* "cfh_", and those bytes in base64url */
+
+/* Make a token of random bytes: its text, and the id and the hash in the servers' record. */
+void http_token_make(const uint8_t random[HTTP_TOKEN_RANDOM_BYTES],
+	char ret_text[HTTP_TOKEN_CHARS + 1], struct core_token *ret_record);
+/* Does the text, which may be NULL, have the form of such a token? */
+bool http_token_has_form(const char *text);
+/* Put the HTTP tokens that the cluster has now beside those of the files. */
+void credentials_copy_cluster(struct credentials *c, struct core *core);
 
 #endif

@@ -167,7 +167,9 @@ static const struct cli_option table[] = {
 		AT(server.http), .take = is_addr_or_off, .expected = ADDRESS " or off"},
 	{"socket", 0, "FILE", "put that socket here; coordctl finds MOUNT.sock by itself",
 		AT(socket)},
-	{"http-token", 0, "FILE", "the file with the HTTP tokens; needed if other machines reach the port",
+	{"http-require-token", 0, NULL, "the port takes only requests with a token, as of 'coordctl token --http'; then other machines may reach it",
+		AT(http_require_token)},
+	{"http-token", 0, "FILE", "a file with further HTTP tokens; implies --http-require-token",
 		AT(http.tokens), .abbreviation = "http-"},
 	{"http-metrics-token", 0, "FILE", "the file with a token that reads only metrics and reports",
 		AT(http.metrics_token)},
@@ -487,8 +489,8 @@ static int check(struct options *o)
 	if ((o->http.certificate == NULL) != (o->http.key == NULL)) {
 		return usage("--http-cert and --http-key belong together", "");
 	}
-	if (o->http.metrics_token != NULL && o->http.tokens == NULL) {
-		return usage("--http-metrics-token needs --http-token", "");
+	if (o->http.metrics_token != NULL && o->http.tokens == NULL && !o->http_require_token) {
+		return usage("--http-metrics-token needs --http-token", " or --http-require-token");
 	}
 	if (check_store_tls(&o->server) >= 0 || check_store_login(&o->server) >= 0) {
 		return 2;

@@ -16,6 +16,7 @@ struct options {
 	struct credentials_files http; /* for clients of the HTTP API */
 	const char *mountpoint;        /* NULL: no mount */
 	const char *socket;            /* of the HTTP API; NULL: in the directory */
+	bool http_require_token;
 	bool read_only;
 	bool no_kernel_cache;
 	bool no_inotify;

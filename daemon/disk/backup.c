@@ -306,8 +306,19 @@ static int skip_old_tokens(struct state *s, struct snap_err err)
 	return 0;
 }
 
-int backup_restore(const char *file, const char *dir, const char *addr, uint64_t *ret_node,
-	char *err, size_t err_size)
+static void list_tokens(const struct state *s, void (*valid)(const struct core_token *t))
+{
+	const struct core_token *t = NULL;
+
+	while ((t = state_token_after(s, t)) != NULL) {
+		if (!t->revoked && !token_has_expired(t, clock_unix_ms())) {
+			valid(t);
+		}
+	}
+}
+
+int backup_restore(const char *file, const char *dir, const char *addr,
+	void (*valid)(const struct core_token *t), uint64_t *ret_node, char *err, size_t err_size)
 {
 	struct snap_err text = {.text = err, .size = err_size};
 	struct raft_server self = {.voter = true};
@@ -341,6 +352,9 @@ int backup_restore(const char *file, const char *dir, const char *addr, uint64_t
 		*ret_node = i.id = self.id = state_member_max(s) + 1;
 		(void)snprintf(self.addr, sizeof self.addr, "%s", addr);
 		rc = write_dir(dir, s, &backlog, id.term, &i, text);
+	}
+	if (rc == 0) {
+		list_tokens(s, valid);
 	}
 	state_free(s);
 	backup_backlog_fini(&backlog, rc == 0);

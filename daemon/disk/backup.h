@@ -15,6 +15,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "include/coordfs/token.h"
 #include "daemon/disk/snapshots/file.h"
 
 /* Messages that a backup lacks. */
@@ -37,8 +38,9 @@ int backup_check(const char *file, struct snap_id *ret_id, char *err, size_t err
 int backup_of_dir(const char *dir, const char *file, const struct backup_salvage *salvage,
 	char *err, size_t err_size);
 /* Makes `dir` the directory of the only node of a new cluster; other nodes will reach it at `addr`.
- * Its id is above those of the old cluster. */
-int backup_restore(const char *file, const char *dir, const char *addr, uint64_t *ret_node,
-	char *err, size_t err_size);
+ * Its id is above those of the old cluster. On success, calls `valid` for each token that has not
+ * expired. */
+int backup_restore(const char *file, const char *dir, const char *addr,
+	void (*valid)(const struct core_token *t), uint64_t *ret_node, char *err, size_t err_size);
 
 #endif

@@ -114,7 +114,10 @@ bool core_lease_find(
 void core_leases_each(struct core *c, void (*fn)(void *arg, const struct core_lease *l), void *arg);
 void core_lease_locks(struct core *c, uint64_t serial,
 	void (*fn)(void *arg, const struct core_lease_lock *lock), void *arg);
-/* Call `fn` for each lease that ends with a client token, with the id of that token. */
+/* Release each lock of a lease that the successors of its client token do not allow, and call
+ * `done` for it. Returns whether there was any. */
+bool core_client_leases_review(struct core *c, core_lease_fn *done);
+/* Call `fn` for each lease that ends with a token of the cluster, with token_scope() of that. */
 void core_leases_tokens(struct core *c, void (*fn)(void *arg, uint64_t token), void *arg);
 
 #endif

@@ -1,22 +1,24 @@
 /*
  * token.h - the tokens of client mounts and of the HTTP API.
  *
- * Both kinds have a name, rights and an expiry. The id stands for the secret: what was begun with a
- * secret ends when that is revoked. The name stands for the holder: ids of pushes, client_ids and
- * limits belong to the name, so they outlast the replacement of a secret.
+ * Both kinds have a name, rights and an expiry. The id stands for the secret, and the name for the
+ * holder. A token that replaces another has its name, and inherits what that one holds.
  *
- * The replicated state of members has the tokens of client mounts; daemon/net/client_token.h has
- * their text, and says what the keys prove. Each node reads those of its HTTP API from a file
- * (daemon/config/credentials.h). The id of such a token is the `bearer` of a request.
+ * The replicated state of members has both kinds. daemon/net/client_token.h has the text of a
+ * client token, and says what its keys prove. A node may read further HTTP tokens from a file
+ * (daemon/config/credentials.h). The id of an HTTP token is the `bearer` of a request.
  */
 #ifndef COORDFS_TOKEN_H
 #define COORDFS_TOKEN_H
 
 #include "include/coordfs/rights.h"
+#include "include/coordfs/role.h"
 
 /* Of tokens that are neither revoked nor expired. Arbitrary: one serves any number of clients. */
 #define CORE_TOKENS_MAX 1024u
 #define CORE_TOKEN_NAME_MAX 63u
+/* A holder that renews nothing outlasts so many replacements of its HTTP token. Arbitrary. */
+#define TOKEN_REPLACED_MAX 64u
 #define TOKEN_KEY_BYTES 32u
 
 /* Ed25519 keys of one side of a link. */
@@ -33,7 +35,37 @@ struct core_token {
 	struct token_keys keys; /* the servers'; of an HTTP token, `peer` is the hash of its text */
 	struct rights rights;
 	bool revoked; /* or forgotten after its expiry; see core/state/token.c */
+	bool http;
+
+	/* Of an HTTP token. */
+	enum api_role role;
+	bool is_unnamed; /* in its file: `name` is made of `id` */
+	size_t n_replaced;
+	uint64_t replaced[TOKEN_REPLACED_MAX]; /* the ids of its predecessors, newest first */
+
+	/* Of a client token. */
+	uint64_t scope;     /* the id of its first predecessor with limits; 0: none */
+	bool was_unlimited; /* a predecessor had no limits, and so made its leases in scope 0 */
 };
+
+/* The leases and the keys of pushes of a client token with limits are kept under this number. */
+static inline uint64_t token_scope(const struct core_token *t)
+{
+	return t->scope != 0 ? t->scope : t->id;
+}
+
+static inline bool token_has_replaced(const struct core_token *t, uint64_t id)
+{
+	for (size_t i = 0; i < t->n_replaced; i++) {
+		if (t->replaced[i] == id) {
+			return true;
+		}
+	}
+	return false;
+}
+
+/* Give a token the role, the rules and each limit of its predecessor that it lacks. */
+void token_inherit_rights(struct core_token *t, const struct core_token *predecessor);
 
 /* Letters, digits, '.', '_' and '-', with a letter or digit first. */
 bool core_token_name_is_valid(const char *name);
@@ -43,6 +75,13 @@ uint64_t token_account(const char *name);
 
 /* Of a lease that a release without this field has granted. */
 #define BEARER_UNKNOWN UINT64_MAX
+/* Set in the id of each HTTP token of the cluster, and in none of a file. */
+#define BEARER_OF_CLUSTER (UINT64_C(1) << 57)
+
+static inline bool bearer_is_of_cluster(uint64_t bearer)
+{
+	return bearer != BEARER_UNKNOWN && (bearer & BEARER_OF_CLUSTER) != 0;
+}
 
 /* `tokens` are sorted by id. NULL: none has this one. */
 static inline const struct core_token *core_tokens_search(
@@ -66,7 +105,8 @@ static inline const struct core_token *core_tokens_search(
  * call.
  */
 void core_set_bearers(struct core *c, const struct core_token *tokens, size_t n);
-/* NULL: `bearer` is 0, or the token is removed or has expired. */
+/* The token that owns what `bearer` has taken: that token while it is valid, and then the newest
+ * valid one that has replaced it. NULL: there is none, or `bearer` is 0. */
 const struct core_token *core_token_of_bearer(struct core *c, uint64_t bearer);
 
 /* The token that lets a client in now; NULL: it is unknown, revoked or expired, or it expires and
@@ -74,21 +114,29 @@ const struct core_token *core_token_of_bearer(struct core *c, uint64_t bearer);
 const struct core_token *core_token_find(struct core *c, uint64_t id);
 /* The token that was made after `t`, expired or not. `t` NULL: the oldest. NULL: there is none. */
 const struct core_token *core_token_after(struct core *c, const struct core_token *t);
+/* A number that changes with the tokens of the cluster. */
+uint64_t core_tokens_version(struct core *c);
 /* Call `fn` for each client that has a session, with the token by which it is connected. */
 void core_token_clients(struct core *c, void (*fn)(void *arg, uint64_t id), void *arg);
 
 typedef void core_token_fn(void *arg, enum status st);
 
 /*
- * Both calls return ST_WAITING, and call `done` once the outcome is known, however long that takes.
- * Or they refuse at once: ST_LOST without a session, or ST_SHUTDOWN.
+ * These calls return ST_WAITING, and call `done` once the outcome is known, however long that
+ * takes. Or they refuse at once: ST_LOST without a session, ST_TOO_OLD, or ST_SHUTDOWN.
  *
  * Adding sets the time of creation, and forgets the tokens that have expired. ST_EXISTS: the name
  * or the id is taken. ST_FULL: there are CORE_TOKENS_MAX tokens.
  */
 enum status core_token_add(
 	struct core *c, const struct core_token *t, core_token_fn *done, void *arg);
-/* ST_NOT_FOUND: no token has this name. */
+/* Add a token beside those of its name, with token_inherit_rights() from the newest. ST_NOT_FOUND:
+ * the name has none, and `t` replaces no token of a file. ST_EXISTS: they are of the other kind. */
+enum status core_token_replace(
+	struct core *c, const struct core_token *t, core_token_fn *done, void *arg);
+/* Revoke all tokens of the name. ST_NOT_FOUND: there is none. */
 enum status core_token_revoke(struct core *c, const char *name, core_token_fn *done, void *arg);
+/* The same, but keep the newest. */
+enum status core_token_revoke_old(struct core *c, const char *name, core_token_fn *done, void *arg);
 
 #endif

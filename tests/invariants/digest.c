@@ -371,6 +371,11 @@ static uint64_t digest_tokens(const struct state *s)
 		add(&h, t->expires_unix_ms);
 		add_bytes(&h, &t->keys, sizeof t->keys);
 		add(&h, t->revoked);
+		add(&h, t->http);
+		add(&h, t->role);
+		add_bytes(&h, t->replaced, t->n_replaced * sizeof *t->replaced);
+		add(&h, t->scope);
+		add(&h, t->was_unlimited);
 		add(&h, t->rights.max_ttl_ms);
 		add(&h, t->rights.quota);
 		for (size_t i = 0; i < t->rights.n_rules; i++) {

@@ -41,23 +41,32 @@ struct cluster_lease *cluster_lease_find(const struct state *s, uint64_t serial)
 	return TABLE_FIND_BYTES(by_serial, s->leases_by_serial, &serial, sizeof serial);
 }
 
-struct cluster_lease *cluster_lease_for(
-	const struct state *s, const Wire__Command *cmd, uint64_t serial)
+bool cluster_lease_is_of(
+	const struct state *s, const struct cluster_lease *l, uint64_t token, uint64_t client)
 {
-	struct cluster_lease *l = cluster_lease_find(s, serial);
+	const struct core_token *t = state_token(s, token);
 
-	return l != NULL && (cmd->limited_by == 0 || cmd->limited_by == l->scope) ? l : NULL;
+	return l->scope == state_scope(s, token) ||
+	       (t != NULL && t->was_unlimited && cluster_lease_is_kept_by(l, client));
 }
 
 struct cluster_lease *cluster_lease_of(const struct state *s, const Wire__Command *cmd)
 {
+	const struct session *by;
+	struct cluster_lease *l;
 	struct lease_key key;
 
 	if (cmd->lease->serial != 0) {
-		return cluster_lease_for(s, cmd, cmd->lease->serial);
+		l = cluster_lease_find(s, cmd->lease->serial);
+	} else {
+		make_key(&key, cmd->lease->scope, cmd->lease->owner, cmd->lease->id);
+		l = find_key(s, &key);
 	}
-	make_key(&key, cmd->lease->scope, cmd->lease->owner, cmd->lease->id);
-	return find_key(s, &key);
+	if (l == NULL || cmd->limited_by == 0 || s->thin) {
+		return l;
+	}
+	by = session_find(s, cmd->session);
+	return by != NULL && cluster_lease_is_of(s, l, cmd->limited_by, by->node) ? l : NULL;
 }
 
 static struct cluster_lease *lease_new(
@@ -211,7 +220,7 @@ enum status cluster_lease_admit(const struct state *s, const Wire__Command *cmd)
 	if (cluster_lease_of(s, cmd) != NULL) {
 		return ST_OK;
 	}
-	if (!may_create(cmd)) {
+	if (!may_create(cmd) || (cmd->limited_by != 0 && cmd->lease->scope == 0)) {
 		return ST_NOT_FOUND;
 	}
 	make_key(&key, cmd->lease->scope, cmd->lease->owner, cmd->lease->id);

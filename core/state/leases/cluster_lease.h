@@ -24,7 +24,7 @@
 struct cluster_lease {
 	/* `id` is the serial. `node` and `host` are those of the last request in the log. */
 	struct session session;
-	uint64_t scope;    /* the token of the client mount that has made it, if that has limits */
+	uint64_t scope; /* token_scope() of the client mount that has made it, if that has limits */
 	uint64_t bearer;   /* the HTTP token of the last request in the log */
 	uint64_t renewed;  /* the index of that request */
 	uint64_t until_ms; /* of the lease clock: no leader promises more */
@@ -57,6 +57,17 @@ const struct cluster_lease *state_leases(const struct state *s); /* all, by ->ne
 size_t state_n_leases(const struct state *s);
 /* The latest time of the lease clock that the log has. A client's state may be behind. */
 uint64_t state_lease_clock(const struct state *s);
+
+/* A client whose token has replaced one without limits goes on with the leases of scope 0 that it
+ * was the last to record. Is `l`, which may be NULL, one of them? */
+static inline bool cluster_lease_is_kept_by(const struct cluster_lease *l, uint64_t client)
+{
+	return l != NULL && l->scope == 0 && l->session.node == client;
+}
+
+/* May `client`, whose token with limits is `token`, renew, use and end the lease? */
+bool cluster_lease_is_of(
+	const struct state *s, const struct cluster_lease *l, uint64_t token, uint64_t client);
 
 /* NULL: the claim is of a node's session. */
 static inline const struct cluster_lease *claim_lease(const struct claim *c)

@@ -8,17 +8,18 @@
 #define KEY_WORDS 6u      /* as in SnapPushKeys */
 #define RECORD_KEYS 1024u /* arbitrary */
 
-/* A client mount with limits may claim any key and account, so both go by its token. */
-static struct push_hash hash_of(const Wire__Command *cmd)
+/* A client mount with limits may claim any key and account, so both go by its scope. */
+static struct push_hash hash_of(const struct state *s, const Wire__Command *cmd)
 {
 	const Wire__PushKey *w = cmd->queue_push->once;
 
-	return (struct push_hash){w->low, w->high ^ cmd->limited_by};
+	return (struct push_hash){w->low, w->high ^ state_scope(s, cmd->limited_by)};
 }
 
-static uint64_t account_of(const Wire__Command *cmd)
+static uint64_t account_of(const struct state *s, const Wire__Command *cmd)
 {
-	return cmd->limited_by != 0 ? cmd->limited_by : cmd->queue_push->once->account;
+	return cmd->limited_by != 0 ? state_scope(s, cmd->limited_by)
+				    : cmd->queue_push->once->account;
 }
 
 const struct push_key *push_key_of(const struct state *s, const Wire__Command *cmd)
@@ -30,7 +31,7 @@ const struct push_key *push_key_of(const struct state *s, const Wire__Command *c
 		cmd->format < WIRE_FORMAT_PUSH_KEYS) {
 		return NULL;
 	}
-	hash = hash_of(cmd);
+	hash = hash_of(s, cmd);
 	k = TABLE_FIND(s->push_keys, hash);
 	return k != NULL && (k->queue == 0 || state_queue_of_serial(s, k->queue) != NULL) ? k
 											  : NULL;
@@ -95,12 +96,12 @@ void push_key_add(struct state *s, uint64_t id)
 	if (cmd->queue_push->once == NULL || cmd->format < WIRE_FORMAT_PUSH_KEYS) {
 		return;
 	}
-	forget_void(s, hash_of(cmd));
+	forget_void(s, hash_of(s, cmd));
 	if (s->push_accounts != NULL && HASH_COUNT(s->push_keys) >= s->limits.push_keys_max) {
 		forget(s, largest(s)->keys);
 	}
-	insert(s, account_of(cmd),
-		&(struct push_key){.hash = hash_of(cmd),
+	insert(s, account_of(s, cmd),
+		&(struct push_key){.hash = hash_of(s, cmd),
 			.content = cmd->queue_push->once->content,
 			.id = id,
 			.queue = queue_of(s, cmd),

@@ -16,7 +16,7 @@ pages=(/openapi.json /docs /)
 posts+=(/token/create /token/revoke /queue/bury /queue/wait /queue/remove /queue/requeue /queue/skip /queue/workers
 	/queue/show /queue/results /queue/finished /queue/purge /writable)
 posts+=(/cache/hold /cache/renew /cache/release)
-posts+=(/cache/remove /queue/delete /lock/read /lock/write /lease/end /log/level)
+posts+=(/cache/remove /queue/delete /lock/read /lock/write /lease/end /log/level /token/create/http /token/revoke/old)
 operators=(/backup /token/list /debug) # paths for operators, besides /members
 
 # ask PORT: sends the requests on standard input, and checks the answers.
@@ -74,6 +74,8 @@ good_requests_are_answered_as_it_says() {
 		["POST", "/backup/saved", 403]
 		["GET", "/token/list", 403]
 		["POST", "/token/create", 403, "{}"]
+		["POST", "/token/create/http", 403, "{}"]
+		["POST", "/token/revoke/old", 403, "{\"name\":\"farm\"}"]
 		["POST", "/token/revoke", 403, "{\"name\":\"farm\"}"]
 		["POST", "/cache/write", 200, "{\"key\":\"a/b\",\"value\":\"one\"}"]
 		["POST", "/cache/list", 200, "{\"recursive\":true,\"details\":true}"]
@@ -166,7 +168,12 @@ operators_show_it() {
 		each POST 200 '{"lock_id":"stuck"}' "$token" /lock/break
 		each POST 404 '{"lock_id":"stuck"}' "$token" /lock/break
 		each POST 200 '{"name":"farm","ttl":600}' "$token" /token/create
-		each POST 409 '{"name":"farm"}' "$token" /token/create
+		each POST 200 '{"name":"ci","role":"read"}' "$token" /token/create/http
+		each POST 200 '{"name":"ci"}' "$token" /token/revoke/old
+		each POST 200 '{"name":"ci","replace":true}' "$token" /token/create/http
+		each POST 400 '{"role":"root"}' "$token" /token/create/http
+		each POST 404 '{"name":"none","replace":true}' "$token" /token/create{,/http} /token/revoke/old
+		each POST 409 '{"name":"farm"}' "$token" /token/create{,/http}
 		each POST 400 '{"name":"a farm"}' "$token" /token/create /token/revoke
 		each POST 200 '' "$token" /backup/saved /backup/failed
 		each POST 409 '' "$token" /salvage
@@ -184,7 +191,7 @@ operators_show_it() {
 	{
 		each POST 503 '{"op":"remove","id":1}' "$token" /members
 		each POST 503 '{"lock_id":"stuck"}' "$token" /lock/break
-		each POST 503 '{"name":"farm"}' "$token" /token/create /token/revoke
+		each POST 503 '{"name":"farm"}' "$token" /token/create{,/http} /token/revoke{,/old}
 		each POST 503 '' "$token" /backup/saved
 		each GET 503 '' "$token" /backup /token/list
 		each POST 409 '' "$token" /restart

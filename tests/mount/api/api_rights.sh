@@ -193,6 +193,8 @@ http_forbids_what_files_forbid() {
 	may no POST /backup/saved ''
 	may no POST /token/create '{}'
 	may no POST /token/revoke '{"name":"farm"}'
+	may no POST /token/create/http '{}'
+	may no POST /token/revoke/old '{"name":"farm"}'
 	may no GET /token/list ''
 }
 
@@ -220,7 +222,9 @@ only_who_may_remove_a_value_gives_it_an_end() {
 	as_nobody 'echo x >cache/mine; setfattr -n user.coordfs.ttl -v 600 cache/mine'
 }
 
-token_of_role() { printf "$1-%.0s" 1 2 3 4 5; } # ROLE
+declare -A of_cluster=()
+
+token_of_role() { printf %s "${of_cluster[$1]:-$1-$1-$1-$1-$1-}"; } # ROLE
 
 status_of() { # ROLE PATH [BODY]
 	curl -s -m $((30 * SLOW)) -o "$work/answer" -w '%{http_code}' "$(url 1)$2" \
@@ -246,13 +250,24 @@ roles_do_what_they_may() {
 	done >"$work/tokens"
 	chmod 600 "$work/tokens"
 	restart --http-token "$work/tokens"
+	check_roles
+}
 
+roles_in_the_cluster_do_the_same() {
+	local role
+	for role in read work admin; do
+		of_cluster[$role]=$("$BUILD/coordctl" --socket "$(socket 1)" token --http --role $role)
+	done
+	check_roles
+}
+
+check_roles() {
 	asks 200 read /nodes
 	asks 404 read /cache/read '{"key":"none"}'
 	asks 403 read /cache/write '{"key":"k","value":"x"}'
 	grep -q 'your token has the role read, and this takes a token of the role work' "$work/answer"
 	asks 200 work /cache/write '{"key":"k","value":"x"}'
-	asks 200 work /lock/acquire '{"lock_id":"l","client_id":"c"}'
+	asks 200 work /lock/acquire '{"lock_id":"l","client_id":"c'$BASHPID'"}'
 	asks 200 work /queue/push '{"queue_name":"jobs","message":"x"}'
 	asks 403 work /queue/pop '{"queue_name":"jobs@dead"}'
 	asks 403 work /lock/break '{"lock_id":"l"}'
@@ -382,6 +397,7 @@ run_cases \
 	every_path_is_among_them \
 	the_names_in_a_private_directory_are_in_no_report \
 	roles_do_what_they_may \
+	roles_in_the_cluster_do_the_same \
 	tokens_change_without_a_restart \
 	other_machines_can_use_tls \
 	the_certificate_has_the_names_that_it_is_given \

@@ -2,6 +2,7 @@
 # api_tokens.sh - what belongs to a token of the HTTP API, its limits, and what ends with it.
 #
 #   COORDFS_OLDER  build directory of an older release: only tests a restart from that one; see upgrade.sh
+#   IN_CLUSTER     1: the tokens are in the cluster, and not in a file; see api_tokens_in_cluster.sh
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
@@ -16,7 +17,11 @@ write_tokens() {
 	mv "$work/next" "$work/tokens"
 }
 
-ask() { api 1 "$2" -H "Authorization: Bearer the-secret-token-of-$1" ${3:+-d "$3"} "${@:4}"; } # WHO PATH [BODY [OPTION...]]
+declare -A of_cluster=() line_of=()
+
+secret_of() { echo "${of_cluster[$1]:-the-secret-token-of-$1}"; } # WHO
+
+ask() { api 1 "$2" -H "Authorization: Bearer $(secret_of "$1")" ${3:+-d "$3"} "${@:4}"; } # WHO PATH [BODY [OPTION...]]
 
 is_admitted() { [ "$(ask "$1" /version '' -o /dev/null)" = 200 ]; } # WHO
 
@@ -24,8 +29,40 @@ is_admitted() { [ "$(ask "$1" /version '' -o /dev/null)" = 200 ]; } # WHO
 use_tokens() {
 	local witness=$BASHPID-$((++files))
 
+	if [ -n "${IN_CLUSTER:-}" ]; then
+		use_cluster_tokens "$@"
+		return
+	fi
 	write_tokens "$@" "read $witness"
 	wait_until 10 is_admitted "$witness"
+}
+
+make_in_cluster() { # ROLE WHO WORD...
+	local word options=(--role "$1" --name "$2" ${line_of[$2]:+--replace})
+
+	for word in "${@:3}"; do
+		case $word in
+		expires=*) options+=(--ttl $((${word#*=} - EPOCHSECONDS))) ;;
+		*=*) options+=("--$word") ;;
+		*) options+=(--allow "$word") ;;
+		esac
+	done
+	of_cluster[$2]=$(ctl token --http "${options[@]}")
+	[ -z "${line_of[$2]:-}" ] || ctl token revoke --old "$2"
+	line_of[$2]=$*
+}
+
+# The same as use_tokens, with tokens of the cluster. A changed line gives its name a new token.
+use_cluster_tokens() {
+	local line who words
+
+	for who in $(ctl --json token list | jq -r '.http_tokens[].name'); do
+		[[ -n ${line_of[$who]:-} && "$* " = *" $who "* ]] || ctl token revoke "$who"
+	done
+	for line; do
+		read -r -a words <<<"$line"
+		[ "${line_of[${words[1]}]:-}" = "$line" ] || make_in_cluster "${words[@]}"
+	done
 }
 
 asks() { # STATUS WHO PATH BODY [TEXT OF THE ANSWER]
@@ -95,8 +132,13 @@ waits_end_with() { # STATUS NAME
 
 cp "${COORDFS_OLDER:-$BUILD}/coordd" "$work/coordd"
 export COORDFS_COORDD=$work/coordd
-write_tokens "work a" "work b"
-cluster_up 1 --ttl 20m --http-token "$work/tokens"
+if [ -n "${IN_CLUSTER:-}" ]; then
+	cluster_up 1 --ttl 20m --http-require-token
+	use_cluster_tokens "work a" "work b"
+else
+	write_tokens "work a" "work b"
+	cluster_up 1 --ttl 20m --http-token "$work/tokens"
+fi
 files=0
 
 ids_and_jobs_belong_to_their_token() {
@@ -149,7 +191,7 @@ a_removed_token_loses_waits_streams_and_leases() {
 	take_both keeper kept
 	wait_for_all thief wanted
 	exec 3<>"/dev/tcp/127.0.0.1/$((port + 16))"
-	printf '%s\r\n' 'POST /cache/write HTTP/1.1' 'Host: localhost' 'Authorization: Bearer the-secret-token-of-thief' \
+	printf '%s\r\n' 'POST /cache/write HTTP/1.1' 'Host: localhost' "Authorization: Bearer $(secret_of thief)" \
 		'Content-Length: 26' 'Expect: 100-continue' '' >&3
 	timeout $((10 * SLOW)) head -n 2 <&3 | grep ' 100 '
 	use_tokens "work keeper"
@@ -249,6 +291,32 @@ an_expired_token_is_like_a_removed_one() {
 }
 
 take_leased() { asks 200 "$1" /lock/acquire "{\"lock_id\":\"$2\",\"lease_id\":\"one\",\"ttl\":\"3d\"}" "${3:-\"granted\":true}"; } # WHO NAME [TEXT]
+
+a_name_keeps_all_through_replacements_and_restarts_until_it_expires() {
+	use_tokens "work heir"
+	push heir inherited first
+	take_both heir heir
+	take_leased heir heir-leased
+	use_tokens "work heir quota=1G"
+	use_tokens "work heir quota=2G"
+	touch "$(queue 1 heir-later)"
+	begin pop heir /queue/pop '{"queue_name":"heir-later","timeout":3600}'
+	ctl restart
+	echo job >"$(queue 1 heir-later)"
+	ends_with pop 200
+	keeps_both heir heir
+	push heir inherited again
+	queue_has inherited first
+	mc kill 1
+	mc start 1
+	asks 200 heir /lock/renew '{"client_id":"heir"}' '"lock_id":"heir"'
+	expect_status 1 flock -n "$(lock 1 heir-leased)" true
+	take_both heir heir-last
+	use_tokens "work heir expires=$((EPOCHSECONDS + 2 + SLOW))"
+	has_lost_both heir-last
+	flock -w $((10 * SLOW)) "$(lock 1 heir-leased)" true
+	asks 401 heir /version '' 'has expired'
+}
 
 a_lease_of_the_cluster_belongs_to_its_token() {
 	use_tokens "work old name=ci" "work new name=ci" "work team" "work gone" "work small max-ttl=10m"
@@ -400,7 +468,7 @@ coordctl_warns_if_the_token_ends_before_the_lock() {
 
 	in_new_dir
 	use_tokens "work ending expires=$((EPOCHSECONDS + 3600))"
-	(umask 077 && echo the-secret-token-of-ending >token)
+	(umask 077 && secret_of ending >token)
 	"${ending[@]}" acquire --lease job --ttl 2h ending 2>said
 	grep 'the token expires in 3[0-9][0-9][0-9] s' said
 	"${ending[@]}" renew --lease job 2>said
@@ -431,7 +499,7 @@ coordctl_fails_if_it_gets_a_shorter_ttl() {
 	local -a small=(coordctl --url "$(url 1)" --token-file "$work/small" lock)
 
 	use_tokens "work small max-ttl=10m"
-	(umask 077 && echo the-secret-token-of-small >"$work/small")
+	(umask 077 && secret_of small >"$work/small")
 	expect_status 125 "${small[@]}" acquire --ttl 30m shortened 2>"$work/said"
 	grep 'max-ttl limits the lease to 600 s' "$work/said"
 	"${small[@]}" acquire -n --lease job --ttl 10m shortened
@@ -498,6 +566,19 @@ coordctl_follows_its_token_file_and_takes_a_refusal_for_a_loss() {
 	kill $proxy
 }
 
+if [ -n "${IN_CLUSTER:-}" ]; then
+	run_cases \
+		ids_and_jobs_belong_to_their_token \
+		a_token_sees_the_messages_of_only_those_locks_that_it_may_read \
+		coordctl_warns_if_the_token_ends_before_the_lock \
+		coordctl_fails_if_it_gets_a_shorter_ttl \
+		a_removed_token_loses_waits_streams_and_leases \
+		messages_under_a_lease_go_back_with_their_token \
+		ephemeral_values_end_with_their_token \
+		a_name_keeps_all_through_replacements_and_restarts_until_it_expires \
+		a_token_has_a_quota_and_a_longest_ttl
+	exit
+fi
 if [ -n "${COORDFS_OLDER:-}" ]; then
 	run_cases an_upgrade_keeps_push_ids_and_leases an_older_client_works_with_share_and_beside_limits
 	exit

@@ -193,7 +193,6 @@ a_lease_has_its_ttl_despite_the_max_ttl_of_the_client() {
 	ctl_on c1 --json lock renew --lease job | jq -e '.ttl == 1800'
 	ctl_on c1 --json lock renew --lease job --ttl 2h | jq -e '.ttl == 7200'
 	ctl --json token list | jq -e '[.tokens[] | select(.leases > 0) | [.name, .leases]] == [["ci", 1]]'
-	ctl token list 2>&1 | grep 'the token ci has 1 lease, which a new token cannot take over'
 	ctl_on c1 lock release --lease job
 }
 
@@ -329,10 +328,12 @@ wrong_rules_make_no_token() {
 	expect_failure grep wrong <(ctl token list)
 }
 
+declare -A of_cluster=()
+
 asks() { # STATUS TOKEN PATH [BODY]
 	local status
 
-	status=$(api 1 "$3" -H "Authorization: Bearer the-token-$2" ${4:+-d "$4"} -o "$work/answer")
+	status=$(api 1 "$3" -H "Authorization: Bearer ${of_cluster[$2]:-the-token-$2}" ${4:+-d "$4"} -o "$work/answer")
 	expect_equal "$1" "$status" "$*: $(cat "$work/answer")"
 }
 
@@ -385,6 +386,50 @@ http_tokens_have_the_same_rules() {
 	grep 'access.denied needs="read:cache/secret" .* token="worker"' "$cluster/node1/coordd.log"
 	head -n 1 "$work/http-token" >"$work/first"
 	ctl --url "$(url 1)" --token-file "$work/first" queue push results x
+}
+
+# Two of them replace those of the file, and inherit their roles and rules.
+http_tokens_of_the_cluster_have_them_too() {
+	of_cluster["of-a-worker"]=$(ctl token --http --name worker --replace)
+	of_cluster["of-a-foreman"]=$(ctl token --http --name foreman --replace)
+	of_cluster["without-rules"]=$(ctl token --http --name free --role admin)
+	http_tokens_have_the_same_rules
+}
+
+# replace_token NAME OPTION...: the client c1 gets a new token, and the old one is revoked.
+replace_token() {
+	new_token "$1" --replace "${@:2}"
+	ctl token revoke --old "$1"
+	wait_until 20 has_one_client "$1"
+}
+
+has_one_client() { ctl --json token list | jq -e --arg name "$1" '[.tokens[] | select(.name == $name) | .clients] == [1]'; } # NAME
+
+a_client_keeps_its_leases_locks_and_jobs_under_new_tokens() {
+	local rules=(--allow lock:locks/kept- --allow write:queues/kept) round job
+
+	new_token renewed
+	start_client c1 "$work/renewed"
+	hold holder c1 kept-file
+	echo job >"$worker/queues/kept"
+	job=$(post_body c1 /queue/pop '{"queue_name":"kept","ttl":3600,"timeout":60}' | jq '{queue_name: "kept", id}')
+	ctl lock acquire --lease of-server --ttl 1h kept-by-server
+	for round in 1 2; do
+		ctl_on c1 lock acquire --lease "job$round" --ttl 1h "kept-$round"
+		replace_token renewed "${rules[@]}"
+		ctl_on c1 lock renew --lease job1 --ttl "$((round + 1))h" kept-1
+	done
+	replace_token renewed
+	ctl_on c1 lock renew --lease job2 kept-2
+	denied "flock locks/other true"
+	expect_equal 409 "$(post_status c1 /lease/end '{"lease_id":"of-server"}')" "the end of a foreign lease"
+	post_body c1 /queue/ack "$job"
+	expect_status 1 flock -n "$(lock 1 kept-file)" true
+	drop holder
+	ctl_on c1 lock release --lease job1
+	stop_client c1
+	ctl token revoke renewed
+	flock -w $((10 * SLOW)) "$(lock 1 kept-2)" true
 }
 
 body_for() {
@@ -477,6 +522,8 @@ run_cases \
 	a_quota_counts_only_the_names_of_its_token \
 	wrong_rules_make_no_token \
 	http_tokens_have_the_same_rules \
+	http_tokens_of_the_cluster_have_them_too \
+	a_client_keeps_its_leases_locks_and_jobs_under_new_tokens \
 	join_keeps_the_token_unless_a_server_accepts_the_new_one \
 	join_refuses_the_token_of_another_cluster \
 	rules_survive_restarts_and_a_restore

@@ -61,7 +61,9 @@ static int role_in_file(const char *token)
 	int rc = credentials_read(&(struct credentials_files){.tokens = path}, &c, err, sizeof err);
 
 	if (rc == 0) {
-		rc = (int)credentials_role(&c, credentials_find(&c, token));
+		const struct core_token *found = credentials_find(&c, token);
+
+		rc = (int)(found != NULL ? found->role : ROLE_NONE);
 		credentials_fini(&c);
 	}
 	return rc;
@@ -140,6 +142,17 @@ static void a_wrong_line_is_refused_with_file_line_and_cause(void **state)
 	save(BOM, "# nothing", "\n");
 	assert_int_equal(role_in_file(TOKEN), -EINVAL);
 	assert_non_null(strstr(err, "has no token"));
+}
+
+static void a_rule_or_setting_needs_a_role(void **state)
+{
+	static const char *const tails[] = {" name=ci", "\tname=", " quota=1G", " quota=much",
+		" max-ttl=10s", " expires=soon", " lock:locks/a", " and more name=ci"};
+
+	for (size_t i = 0; i < ARRAY_SIZE(tails); i++) {
+		save(TOKEN, tails[i], "\n");
+		assert_refused(role_in_file(TOKEN), 1, "but no role");
+	}
 }
 
 static void a_rule_or_setting_is_no_token(void **state)
@@ -258,6 +271,7 @@ int main(void)
 		cmocka_unit_test(each_kind_of_file_takes_each_variant),
 		cmocka_unit_test(a_secret_may_begin_with_a_hash_and_a_token_may_be_a_phrase),
 		cmocka_unit_test(a_wrong_line_is_refused_with_file_line_and_cause),
+		cmocka_unit_test(a_rule_or_setting_needs_a_role),
 		cmocka_unit_test(a_rule_or_setting_is_no_token),
 		cmocka_unit_test(the_name_of_a_token_depends_on_nothing_else_in_the_file),
 		cmocka_unit_test(a_token_has_settings),

@@ -614,6 +614,72 @@ static void a_lease_ends_with_the_token_of_its_client(void **state)
 	assert_non_null(state_lease(state_of(w), has.lease.serial));
 }
 
+static void an_http_token_admits_no_client(void **state)
+{
+	struct world *w = *state;
+
+	assert_int_equal(add_token(w, &(struct core_token){99, "web", .http = true}), ST_WAITING);
+	assert_null(core_token_find(core_at(w, 1), 99));
+	assert_non_null(core_token_of_bearer(core_at(w, 1), 99));
+	assert_null(core_token_of_bearer(core_at(w, 1), TOKEN));
+}
+
+static void replace_token(struct world *w, const struct core_token *t)
+{
+	struct one o = {0};
+
+	assert_int_equal(core_token_replace(core_at(w, 1), t, on_token, &o), ST_WAITING);
+	(void)outcome(w, &o);
+}
+
+static void make_lease(struct world *w, uint64_t scope)
+{
+	static char none[] = "", id[] = "own";
+	Wire__Command *make = COMMAND(LEASE_RENEW, LeaseRenew, lease_renew, true);
+
+	make->format = WIRE_FORMAT_LONG_LEASES;
+	make->lease = NEW(LeaseRef, lease_ref, 0, scope, none, id, 0, 3600000);
+	propose(w, session_of(w, CLIENT), make);
+	a_while(w);
+}
+
+static void a_lease_outlasts_the_expiry_of_a_replaced_token(void **state)
+{
+	struct world *w = *state;
+	const uint64_t now_ms = state_unix_ms(state_of(w));
+	struct one o = {0};
+
+	make_lease(w, TOKEN);
+	replace_token(w, &(struct core_token){98, "t7", .expires_unix_ms = now_ms + 20000});
+	(void)core_token_revoke_old(core_at(w, 1), "t7", on_token, &o);
+	(void)outcome(w, &o);
+	pass(w, 200);
+	replace_token(w, &(struct core_token){99, "t7", .expires_unix_ms = now_ms + 40000});
+	pass(w, 25000);
+	assert_non_null(state_lease_named(state_of(w), TOKEN, "", "own"));
+	pass(w, 20000);
+	assert_null(state_lease_named(state_of(w), TOKEN, "", "own"));
+}
+
+static void the_successor_of_a_token_without_limits_reaches_no_foreign_lease(void **state)
+{
+	struct world *w = *state;
+	Wire__Command *end = COMMAND(LEASE_END, LeaseEnd, lease_end);
+
+	assert_int_equal(add_token(w, &(struct core_token){98, "farm"}), ST_WAITING);
+	replace_token(w, &(struct core_token){99, "farm", .rights.quota = 1 << 20});
+	client_end.token = client_end.limited_by = 99;
+	connect_client(w);
+	make_lease(w, 0);
+	make_lease(w, 99);
+	assert_null(state_lease_named(state_of(w), 0, "", "own"));
+	assert_non_null(state_lease_named(state_of(w), 99, "", "own"));
+	end->format = WIRE_FORMAT_LONG_LEASES;
+	end->lease = NEW(LeaseRef, lease_ref, has.lease.serial);
+	propose(w, session_of(w, CLIENT), end);
+	assert_non_null(state_lease(state_of(w), has.lease.serial));
+}
+
 static void no_frame_has_an_effect_outside_the_rules(void **state)
 {
 	try_each(*state, &wire__frame__descriptor, try_frame);
@@ -960,6 +1026,9 @@ int main(void)
 		TREE_TEST(no_command_has_an_effect_outside_the_rules),
 		TREE_TEST(no_frame_has_an_effect_outside_the_rules),
 		TREE_TEST(a_lease_ends_with_the_token_of_its_client),
+		TREE_TEST(an_http_token_admits_no_client),
+		TREE_TEST(a_lease_outlasts_the_expiry_of_a_replaced_token),
+		TREE_TEST(the_successor_of_a_token_without_limits_reaches_no_foreign_lease),
 		TREE_TEST(the_name_at_the_commit_decides),
 		TREE_TEST(a_waiting_reader_gets_nothing_after_a_rename),
 		TREE_TEST(a_reader_gets_only_what_the_log_has),

@@ -97,6 +97,8 @@ static const struct field_rule rules[] = {
 	{"SnapLock.more SnapRemovals.known_from", .is_left_out = true},
 	/* Only frames have these. */
 	{"QueueWorker.id QueueWorker.age_ms EndedJob.fate", .is_left_out = true},
+	/* Only commands have the first, and the others follow from it: see token_test.c. */
+	{"ClientToken.replaces ClientToken.scope ClientToken.was_unlimited", .is_left_out = true},
 	/* The leader's repairs of damaged chunks. */
 	{".skip .unreadable .salvager SnapChunk.lost", .is_left_out = true},
 	/* Commands that destroy are rare, so that the state grows. */
@@ -144,6 +146,7 @@ static const struct field_rule rules[] = {
 	{".ttl_ms .keep_results_ms .timeout_ms .max_backoff_ms", 1000, 10000},
 	{"ClientToken.keys", sizeof((struct core_token){0}).keys,
 		sizeof((struct core_token){0}).keys},
+	{"ClientToken.role", 0, ROLES - 1},
 	{"Rights.rules", .text = "write:cache/a", .one_in = 2},
 	{".attr .next .by .quota .quota_of_results"},
 	{NULL},

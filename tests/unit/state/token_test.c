@@ -1,11 +1,12 @@
 /*
- * token_test.c - the tokens of client mounts in the replicated state.
+ * token_test.c - the tokens of the cluster in the replicated state.
  */
 #include "tests/unit/state/snapshot_state_fixture.h"
 
 #include "core/state/access.h"
 
-static enum status add_in_format(struct state_fixture *f, struct core_token token, uint32_t format)
+static enum status send_token(
+	struct state_fixture *f, struct core_token token, uint32_t format, bool replaces)
 {
 	Wire__Command cmd = command_of(f, 1);
 	struct rights_wire rights;
@@ -13,6 +14,7 @@ static enum status add_in_format(struct state_fixture *f, struct core_token toke
 
 	memset(&token.keys, (int)token.id, sizeof token.keys);
 	token_to_wire(&token, &w, &rights);
+	w.replaces = replaces;
 	cmd.format = format;
 	cmd.op_case = WIRE__COMMAND__OP_TOKEN_ADD;
 	cmd.token_add = &w;
@@ -21,11 +23,18 @@ static enum status add_in_format(struct state_fixture *f, struct core_token toke
 	return f->status;
 }
 
+static enum status add_in_format(struct state_fixture *f, struct core_token token, uint32_t format)
+{
+	return send_token(f, token, format, false);
+}
+
 static enum status add_token(struct state_fixture *f, struct core_token token)
 {
 	return add_in_format(f, token, WIRE_FORMAT_CLIENTS);
 }
 
+#define replace(f, ...)                                                                            \
+	send_token(f, (struct core_token){__VA_ARGS__}, WIRE_FORMAT_HTTP_TOKENS, true)
 #define add(f, ...) add_token(f, (struct core_token){__VA_ARGS__})
 
 static enum status revoke_token(struct state_fixture *f, const char *name)
@@ -176,6 +185,58 @@ static void only_members_change_tokens(void **state)
 	assert_for_members(WIRE_COMMAND(TOKEN_REVOKE, token_revoke, &revocation));
 }
 
+static void assert_snapshot_is_equal(struct state_fixture *f)
+{
+	CLEANUP(wire_buf_fini) struct wire_buf bytes = {0};
+	struct state *restored;
+
+	take(f->state, &bytes);
+	assert_int_equal(restore(bytes.data, bytes.len, &restored), 0);
+	assert_int_equal(state_digest(restored), state_digest(f->state));
+	state_free(restored);
+}
+
+static void a_client_token_inherits_limits_and_scope(void **state)
+{
+	struct state_fixture *f = *state;
+	const struct core_token *t;
+
+	assert_int_equal(replace(f, 1, "farm"), ST_NOT_FOUND);
+	assert_int_equal(add(f, 1, "farm"), ST_OK);
+	assert_int_equal(replace(f, 2, "farm", .http = true), ST_EXISTS);
+	assert_int_equal(replace(f, 2, "farm", .rights.quota = 5), ST_OK);
+	assert_int_equal(replace(f, 3, "farm", .rights.max_ttl_ms = 600), ST_OK);
+	assert_int_equal(replace(f, 4, "farm", .rights.quota = 9), ST_OK);
+	assert_snapshot_is_equal(f);
+	t = state_token(f->state, 4);
+	assert_int_equal(t->rights.quota, 9);
+	assert_int_equal(t->rights.max_ttl_ms, 600);
+	assert_int_equal(token_scope(t), 2);
+	assert_true(t->was_unlimited);
+	assert_int_equal(revoke_token(f, "farm"), ST_OK);
+	assert_null(state_token(f->state, 1));
+	assert_null(state_token_of_scope(f->state, 2, NULL, 0));
+}
+
+static void an_http_token_knows_its_latest_predecessors(void **state)
+{
+	const struct core_token first = {1, "ci", .http = true, .role = ROLE_READ};
+	const uint64_t last = TOKEN_REPLACED_MAX + 2;
+	struct state_fixture *f = *state;
+
+	assert_int_equal(add_in_format(f, first, WIRE_FORMAT_HTTP_TOKENS - 1), ST_DENIED);
+	assert_int_equal(add_in_format(f, first, WIRE_FORMAT_HTTP_TOKENS), ST_OK);
+	for (uint64_t id = 2; id <= last; id++) {
+		assert_int_equal(replace(f, id, "ci", .http = true), ST_OK);
+	}
+	assert_snapshot_is_equal(f);
+	assert_int_equal(state_token(f->state, last)->role, ROLE_READ);
+	assert_true(token_has_replaced(state_token(f->state, last), 2));
+	assert_false(token_has_replaced(state_token(f->state, last), 1));
+	assert_int_equal(revoke_token(f, "ci"), ST_OK);
+	assert_names(f->state, "");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -185,6 +246,8 @@ int main(void)
 		unit_test_with_state(expired_tokens_with_limits_do_not_count),
 		unit_test_with_state(snapshot_has_the_tokens),
 		unit_test_with_state(snapshot_for_a_client_has_no_token),
+		unit_test_with_state(a_client_token_inherits_limits_and_scope),
+		unit_test_with_state(an_http_token_knows_its_latest_predecessors),
 		cmocka_unit_test(only_members_change_tokens),
 	};
 

@@ -1,0 +1,200 @@
+#!/usr/bin/env bash
+# cluster_tokens.sh - HTTP tokens of the cluster on three servers, of which some are down or behind.
+
+# shellcheck source=tests/lib/cluster.sh
+. "$(dirname "$0")/../../lib/cluster.sh"
+# shellcheck source=tests/lib/api.sh
+. "$SOURCE/tests/lib/api.sh"
+# shellcheck source=tests/lib/ctl.sh
+. "$SOURCE/tests/lib/ctl.sh"
+
+TTL=$((3 + SLOW / 2))s
+WRONG=cfh_$(printf '%040d' 0)
+WRITE='{"key":"k","value":"x"}'
+cluster_up 3 --ttl $TTL
+
+status_at() { api "$1" "$3" -H "Authorization: Bearer $2" ${4:+-d "$4"} -o "$work/answer"; } # NODE TOKEN PATH [BODY]
+
+gets() { expect_equal "$1" "$(status_at "${@:2}")" "the status of ${*:2}"; } # STATUS NODE TOKEN PATH [BODY]
+
+# settles_on STATUS NODE TOKEN PATH [BODY]: for wait_until. Before that status, there may only be no answer, or 503.
+settles_on() {
+	local status
+
+	status=$(status_at "${@:2}") || return
+	[ "$status" != 503 ] && expect_equal "$1" "$status" "the status of ${*:2}"
+}
+
+is_refused() { [ "$(status_at "$1" "$2" /version)" = 401 ]; } # NODE TOKEN
+
+a_token_is_valid_at_every_server_at_once_until_it_is_revoked() {
+	local token node
+
+	for node in 1 2 3; do
+		token=$(ctl_on $((node % 3 + 1)) token --http --name "at-$node" 2>&1 | tail -n 1)
+		gets 200 $node "$token" /cache/write "$WRITE"
+	done
+	gets 403 1 "$token" /token/list
+	gets 404 1 "$token" /nowhere
+	gets 401 1 "$WRONG" /nowhere
+	expect_status 1 grep -r -a -F -D skip "$token" "$cluster"/node?
+	ctl token revoke at-3 | grep 'Its programs are refused'
+	gets 401 1 "$token" /version
+	wait_until 10 is_refused 2 "$token"
+	wait_until 10 is_refused 3 "$token"
+}
+
+a_token_opens_nothing_to_other_callers() {
+	local token
+
+	token=$(ctl token --http --role admin)
+	gets 200 1 "$token" /token/list
+	answers 403 .error api 1 /token/list
+	answers 200 .nodes api 1 /nodes
+	answers 403 .error api 1 /nodes -H 'Host: elsewhere' -H "Authorization: Bearer $token"
+}
+
+the_list_and_the_status_have_both_kinds() {
+	ctl token --client --name farm --ttl 1d
+	ctl token --http --name ci --role read --allow read:cache/ci/ --quota 1k --ttl 1d
+	ctl token --http --name ci --replace --ttl 2d 2>&1 | grep 'token revoke --old ci'
+	ctl token list | xargs | grep ' farm .* 0 all .* ci .* (old) .* ci .* HTTP role=read read:cache/ci/ quota=1024$'
+	ctl --json token list | jq -e '[.tokens[].name] == ["farm"]'
+	grep 'token ci: expires in .*: then its requests are refused' <(ctl status)
+	expect_equal 1 "$(grep -c 'problem="token_expires",token="ci"' "$(mnt 1)/status/metrics")" "the series of ci"
+	refused 125 'give --replace' token --http --name ci
+	refused 125 'cannot replace each other' token --http --name farm --replace
+	refused 125 'cannot replace each other' token --client --name ci --replace
+	refused 2 'does not go with' token --http --client
+	refused 2 'needs --http' token --client --role read
+	refused 2 'needs --name' token --http --replace
+	expect_failure ctl token --http --name mistyped --replace
+	ctl token revoke ci
+	ctl --json token list | jq -e 'all(.http_tokens[]; .name != "ci")'
+}
+
+refused() { # STATUS TEXT ARGUMENT...
+	expect_status "$1" ctl "${@:3}" 2>"$work/error"
+	grep -e "$2" "$work/error"
+}
+
+a_narrower_token_renews_all_until_the_old_one_is_revoked() {
+	local old new holder name
+
+	old=$(ctl token --http --name narrow)
+	new=$(ctl token --http --name narrow --replace --allow lock:locks/in-)
+	for holder in client_id lease_id; do
+		for name in in out; do
+			gets 200 2 "$old" /lock/acquire "{\"lock_id\":\"$name-$holder\",\"$holder\":\"c\",\"ttl\":3600}"
+		done
+		gets 200 2 "$new" /lock/renew "{\"$holder\":\"c\"}"
+		jq -e '.locks | length == 2' "$work/answer"
+	done
+	ctl token revoke --old narrow
+	for holder in client_id lease_id; do
+		flock -w $((10 * SLOW)) "$(lock 1 out-$holder)" true
+		gets 200 2 "$new" /lock/release "{\"lock_id\":\"in-$holder\",\"$holder\":\"c\"}"
+	done
+}
+
+# A wrong token waits for a check that begins after it has come. So in a row, each needs a check of its own.
+wrong_tokens_share_at_most_ten_checks_a_second() {
+	local began ask=(curl -s -m $((30 * SLOW)) -H "Authorization: Bearer $WRONG")
+
+	began=$(now_ms)
+	expect_equal 12 "$("${ask[@]}" "$(url 2)/version?[1-12]" | grep -c unauthorized)" "the refusals"
+	(($(now_ms) - began >= 1000))
+	expect_equal 300 "$("${ask[@]}" --parallel --parallel-immediate "$(url 2)/version?[1-300]" | grep -c unauthorized)" "the refusals"
+}
+
+with_the_option_the_port_takes_only_tokens() {
+	local client path
+
+	mc down
+	mc up -- --ttl $TTL --http-require-token
+	client=$(ctl --json token --client | jq -r .token)
+	gets 401 1 "$client" /nodes
+	answers 401 .error api 1 /metrics
+	answers 401 .error api 1 /cache/write -d "$WRITE"
+	for path in /livez /healthz /readyz; do
+		wait_until 10 settles_on 200 1 "$WRONG" $path
+	done
+	(umask 077 && ctl token --http >"$work/http")
+	answers 200 .nodes api 1 /nodes -H 'Host: elsewhere' -H "Authorization: Bearer $(cat "$work/http")"
+	expect_status 1 "$COORDFS_COORDD" --dir "$work/client" --connect "127.0.0.1:$port" --client-token "$work/http" 2>"$work/error"
+	grep 'no client token' "$work/error"
+}
+
+a_server_that_was_down_knows_what_happened_meanwhile() {
+	local revoked made
+
+	revoked=$(ctl token --http --name revoked)
+	gets 200 3 "$revoked" /lock/acquire '{"lock_id":"left","lease_id":"l","ttl":3600}'
+	ctl_on 3 backup "$work/backup" # node 3 then starts from a snapshot with the token
+	mc stop 3
+	ctl token revoke revoked
+	flock -w $((10 * SLOW)) "$(lock 1 left)" true
+	made=$(ctl token --http --name made)
+	mc pause 1
+	mc pause 2
+	start_alone 3
+	gets 503 3 "$revoked" /cache/write "$WRITE"
+	grep 'cannot check your token' "$work/answer"
+	gets 503 3 "$made" /cache/write "$WRITE"
+	mc resume 1
+	mc resume 2
+	wait_until 20 settles_on 401 3 "$revoked" /cache/write "$WRITE"
+	wait_until 20 settles_on 200 3 "$made" /cache/write "$WRITE"
+	stop_alone
+}
+
+start_alone() { # NODE
+	"$COORDFS_COORDD" --dir "$cluster/node$1" --secret-file "$cluster/secret" --listen "127.0.0.1:$((port + $1 - 1))" \
+		--http "127.0.0.1:$((port + 15 + $1))" --http-require-token --ttl $TTL &
+	process[alone]=$!
+	wait_until 20 settles_on 200 "$1" none /livez
+}
+
+stop_alone() {
+	kill "${process[alone]}"
+	wait "${process[alone]}"
+	mc up
+}
+
+shows_only_reports() { # NODE TOKEN-FILE
+	gets 200 "$1" "$(cat "$2")" /metrics
+	grep -i majority <(ctl --url "$(url "$1")" --token-file "$2" status)
+	gets 503 "$1" "$(cat "$2")" /cache/read '{"key":"k"}'
+	gets 503 "$1" "$WRONG" /metrics
+	answers 401 .error api "$1" /metrics
+}
+
+without_a_majority_a_known_token_gets_the_status_and_the_metrics() {
+	(umask 077 && ctl token --http --name monitor --role read >"$work/monitor")
+	mc kill 2
+	mc kill 3
+	wait_until 20 eval '! has_lease 1'
+	shows_only_reports 1 "$work/monitor"
+	mc stop 1
+	start_alone 1
+	shows_only_reports 1 "$work/monitor"
+	stop_alone
+}
+
+a_restore_lists_the_tokens_that_are_valid_again() {
+	ctl restore "$work/backup" --dir "$work/restored" --listen "127.0.0.1:$((port + 8))" 2>"$work/said"
+	grep 'the HTTP token revoked is valid again' "$work/said"
+	grep 'the client token farm is valid again' "$work/said"
+	expect_failure grep -e 'token made ' -e 'token ci ' "$work/said"
+}
+
+run_cases \
+	a_token_is_valid_at_every_server_at_once_until_it_is_revoked \
+	a_token_opens_nothing_to_other_callers \
+	the_list_and_the_status_have_both_kinds \
+	a_narrower_token_renews_all_until_the_old_one_is_revoked \
+	wrong_tokens_share_at_most_ten_checks_a_second \
+	with_the_option_the_port_takes_only_tokens \
+	a_server_that_was_down_knows_what_happened_meanwhile \
+	without_a_majority_a_known_token_gets_the_status_and_the_metrics \
+	a_restore_lists_the_tokens_that_are_valid_again
