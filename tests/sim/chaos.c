@@ -559,6 +559,7 @@ void chaos_start(struct sim *s)
 		cluster_start(&s->nodes[id]);
 	}
 	mounts_start(s);
+	rules_start(s);
 	chunkfile_start(s);
 	lease_holders_start(s);
 	sim_at(s, s->profile.fault_every_us, 0, fault_strikes);

@@ -44,6 +44,7 @@ static const struct {
 	{WITH_CLUSTER_LEASES, "cluster-leases", 250, 0},
 	{WITH_ROAMING, "roaming", 400, 0},
 	{WITH_BATCHES, "batches", 400, 0},
+	{WITH_NEW_TOKENS, "new-tokens", 300, 0},
 };
 
 static const struct {

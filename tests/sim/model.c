@@ -482,6 +482,7 @@ static void apply(struct model *m, const Wire__Command *cmd)
 	case WIRE__COMMAND__OP_CLOCK_STEP:
 	case WIRE__COMMAND__OP_BACKUP_SAVED:
 	case WIRE__COMMAND__OP_TOKEN_ADD:
+	case WIRE__COMMAND__OP_TOKEN_REVOKE:
 		(void)is_next(m, cmd); /* no effect on locks, but on the sequence */
 		return;
 	case WIRE__COMMAND__OP_LOCK_BREAK:
@@ -496,7 +497,6 @@ static void apply(struct model *m, const Wire__Command *cmd)
 		return;
 	case WIRE__COMMAND__OP_LOCK_LINK:
 	case WIRE__COMMAND__OP_LOCK_SET_ATTR:
-	case WIRE__COMMAND__OP_TOKEN_REVOKE:
 	case WIRE__COMMAND__OP_LEASE_RENEW:
 	case WIRE__COMMAND__OP_LEASE_END:
 	case WIRE__COMMAND__OP__NOT_SET:

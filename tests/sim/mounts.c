@@ -162,7 +162,7 @@ static void receive(struct sim_node *n, uint64_t from, const struct segment *seg
 		}
 		end->link = segment->link;
 		end->broken = false;
-		node_client_up(n->node, from, rules_token(n->sim, from));
+		node_client_up(n->node, from, rules_token_at(n->sim, n->id, from));
 	} else if (segment->link != end->link) {
 		return;
 	} else if (segment->kind == SEGMENT_CLOSE) {

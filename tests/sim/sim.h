@@ -291,7 +291,10 @@ void mounts_free(struct sim *s);
 
 /* --- their tokens (rules.c) ---------------------------------------------------------- */
 
-/* 0: the node has no token with rules. */
+void rules_start(struct sim *s);
+/* The token by which a client connects: the newest of its name that the server knows. */
+uint64_t rules_token_at(const struct sim *s, uint64_t server, uint64_t client);
+/* The first token of the node, and so its scope. 0: it has no token with rules. */
 uint64_t rules_token(const struct sim *s, uint64_t id);
 /* May the node only read values? */
 bool rules_only_read(const struct sim *s, uint64_t id);
@@ -843,8 +846,9 @@ enum sim_feature {
 	WITH_EPHEMERAL = 1 << 17,   /* services with ephemeral values (ephemeral.h) */
 	WITH_CLUSTER_LEASES = 1 << 18, /* locks under leases of the cluster (lease_holders.h) */
 	WITH_ROAMING = 1 << 19,        /* workers and producers ask any node (jobs_roaming.c) */
-	WITH_BATCHES = 1 << 20, /* results, rates, and jobs that are put off (jobs_batches.c) */
-	WITH_END_,              /* above the bit of each feature */
+	WITH_BATCHES = 1 << 20,    /* results, rates, and jobs that are put off (jobs_batches.c) */
+	WITH_NEW_TOKENS = 1 << 21, /* with WITH_RULES: an operator replaces tokens (rules.c) */
+	WITH_END_,                 /* above the bit of each feature */
 };
 
 struct sim_options {
