@@ -8,9 +8,11 @@
 #include <unistd.h>
 
 #include "include/coordfs/problem.h"
+#include "include/coordfs/settings.h"
 #include "api/internal.h"
 #include "api/leases/leases.h"
 #include "api/supervisors.h"
+#include "daemon/config/digests.h"
 #include "daemon/net/listen.h"
 
 /* --- open ------------------------------------------------------------------------------ */
@@ -133,6 +135,15 @@ static void warn_of_new_names(struct api *a, const struct credentials *fresh)
 	}
 }
 
+/* Only servers whose port demands tokens need the same files. */
+static void compare_files(struct api *a)
+{
+	if (a->tcp != NULL && a->needs_token) {
+		core_setting_is(
+			a->o.core, CORE_SETTING_HTTP_TOKENS, digest_of_tokens(&a->credentials));
+	}
+}
+
 /* A file that is wrong, or only half written, changes nothing. */
 static void on_files_changed(void *arg)
 {
@@ -151,6 +162,7 @@ static void on_files_changed(void *arg)
 	api_leases_keep_replaced(a);
 	api_leases_keep_former(a, a->credentials);
 	a->credentials = fresh;
+	compare_files(a);
 	api_tokens_copy(a);
 	TRACE(&a->o.trace, TRACE_INFO, "api.credentials", "text=\"read again\"");
 	api_set_tls(a, &a->o.tls);
@@ -187,6 +199,7 @@ int api_open(uv_loop_t *loop, const struct api_options *o, struct api **ret_api,
 		rc = open_tcp(a, err, err_size);
 	}
 	if (rc == 0) {
+		compare_files(a);
 		supervisors_open(a);
 		api_locks_open(a);
 		api_queues_open(a);

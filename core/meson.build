@@ -46,7 +46,7 @@ core_sources += files('store/remote.c', 'store/store.c', 'store/sweep.c')
 core_sources += files('reports/events.c', 'reports/keys.c', 'reports/metrics.c', 'reports/news.c',
   'reports/past.c', 'reports/problems.c', 'reports/reach.c', 'reports/report.c', 'reports/took.c')
 core_sources += files('queues/queue_waits.c', 'reports/hangs.c')
-core_sources += files('node/health.c', 'reports/conditions.c',
+core_sources += files('base/settings.c', 'node/health.c', 'reports/conditions.c',
   'reports/advice.c', 'reports/cron.c', 'reports/problem_report.c', 'reports/problem_table.c',
   'reports/progress.c')
 core_sources += files('reports/listings.c', 'reports/readiness.c', 'reports/turns.c')

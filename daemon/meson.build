@@ -1,6 +1,7 @@
 io_sources = files(
   'config/client_token_load.c',
   'config/credentials.c',
+  'config/digests.c',
   'config/drift.c',
   'config/options.c',
   'config/options_file.c',

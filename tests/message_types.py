@@ -20,7 +20,7 @@ REASONS = {
     "a server fills it from what it knows of a client's link": "Routed ClientLinks ClientOverdue ServerView",
     "made from applied commands: the simulator compares a client's state with the servers'": """
         FeedBatch FeedRecord FeedResult FeedQueueEvent""",
-    "measured by its sender, with no fact of a caller: health_test.c": "Health Condition Progress",
+    "measured by its sender, with no fact of a caller: health_test.c": "Health Condition Progress Settings Setting",
     "a handshake, which its receiver checks and does not pass on": "ClientHello channel.Hello channel.Welcome",
 }
 

@@ -145,6 +145,7 @@ struct node {
 	struct news *news;
 	struct reach *reach;
 	struct conditions *conditions;
+	struct settings *settings;
 	struct progress *progress;
 	struct past *past;
 	struct node_own *own;

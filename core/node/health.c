@@ -10,6 +10,7 @@
  * The frames are for reports only. They are not in the log, which a full disk or a lost majority
  * would stop.
  */
+#include "core/base/settings.h"
 #include "core/clients/clients.h"
 #include "core/node/internal.h"
 #include "core/reports/conditions.h"
@@ -35,6 +36,7 @@ void health_tick(struct node *n)
 	}
 	h->checked_ms = n->now_ms;
 	conditions_refresh(n);
+	settings_compare(n);
 	hangs_check(n);
 	progress_measure(n);
 	w.node = n->o.raft.id;

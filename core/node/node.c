@@ -12,6 +12,7 @@
 #include <stdio.h>
 
 #include "core/cache/caches.h"
+#include "core/base/settings.h"
 #include "core/clients/clients.h"
 #include "core/leases/cluster_leases.h"
 #include "core/locks/locks.h"
@@ -252,6 +253,9 @@ static void receive(struct node *n, uint64_t from, const Wire__Frame *f)
 	case WIRE__FRAME__BODY_CONTACT:
 		contacts_frame(n, from, f->contact);
 		break;
+	case WIRE__FRAME__BODY_SETTINGS:
+		settings_frame(n, from, f->settings);
+		break;
 	case WIRE__FRAME__BODY_HEALTH:
 		health_frame(n, from, f->health);
 		break;
@@ -422,6 +426,7 @@ int node_new(const struct node_options *o, const struct env *env, const struct n
 	news_init(n);
 	reach_init(n);
 	conditions_init(n);
+	settings_init(n);
 	progress_init(n);
 	past_init(n);
 	wire_up(n);
@@ -474,6 +479,7 @@ void node_free(struct node *n)
 	news_fini(n);
 	reach_fini(n);
 	conditions_fini(n);
+	settings_fini(n);
 	progress_fini(n);
 	past_fini(n);
 	ring_fini(&n->ring);

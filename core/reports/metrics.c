@@ -468,7 +468,7 @@ static void put_http_failures(struct scrape *s)
 /* tests/unit/node/problem_table_test.c compares docs/reference/health.md with these rows. */
 static const struct metric metrics[] = {
 	{{"info", "version", "gauge", "Always 1."}, .put = put_info},
-	{{"problem", "problem, and node, queue, lock, key, host or token", "gauge",
+	{{"problem", "problem, and node, queue, lock, key, host, token or setting", "gauge",
 		 "1 for each problem that this node reports, up to 100 of a type."},
 		.put = put_problems},
 	{{"cut", "series", "gauge", "1: there are more problems, or queues, than have a series."},

@@ -250,6 +250,11 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"and a reload keep the old options. Or undo the change",
 		.cause = "a file of `--options-file` has other options than at the start, or "
 			 "cannot be read any more"},
+	[PROBLEM_SETTINGS_DIFFER] = {"settings_differ", "setting", "setting", PROBLEM_WARNING,
+		SEEN_BY_ALL, "CoordfsSettingsDiffer", "5m", "a setting differs between the servers",
+		"give all servers the same value of this option, or the same content of its file",
+		.cause = "for 15 s, running servers have differed in the tokens of their files, "
+			 "the secret, `--store` or `--store-quota`; only nodes report it"},
 	[PROBLEM_SECRET_REFUSED] = {"secret_refused", "credentials", "node", PROBLEM_WARNING,
 		SEEN_BY_MACHINE, "CoordfsSecretRefused", "1m",
 		"the file with the secret is refused, so the node would not return after a restart",

@@ -6,6 +6,7 @@
 #include <stdarg.h>
 
 #include "include/coordfs/token.h"
+#include "core/base/settings.h"
 #include "core/cache/caches.h"
 #include "core/locks/locks.h"
 #include "core/queues/queues.h"
@@ -387,6 +388,14 @@ static void find_tokens(const struct problems *p)
 	}
 }
 
+/* settings_fn */
+static void add_setting(void *problems, const char *option, const char *machines)
+{
+	add(problems,
+		(struct problem){.what = PROBLEM_SETTINGS_DIFFER, .name = {option, strlen(option)}},
+		"differs between the servers: %s", machines);
+}
+
 /* --- queues -------------------------------------------------------------------------------- */
 
 /* Has the first message waited for long? Nobody is meant to read dead letters, or delayed
@@ -760,6 +769,7 @@ void problems_find(const struct node *n, bool with_keys, struct turns *ret_found
 	find_cluster(&p);
 	find_conditions(&p);
 	find_clocks(&p);
+	settings_each_difference(n, add_setting, &p);
 	find_tokens(&p);
 	find_quotas(&p);
 	find_stalls(&p);

@@ -17,7 +17,9 @@
 #include "include/coordfs/clock.h"
 #include "include/coordfs/cluster_time.h"
 #include "include/coordfs/problem.h"
+#include "include/coordfs/settings.h"
 #include "include/coordfs/util.h"
+#include "daemon/config/digests.h"
 #include "daemon/net/clients/clients.h"
 #include "daemon/net/clients/uplink.h"
 #include "daemon/net/http_json.h"
@@ -245,6 +247,20 @@ static void report_secret(struct server *s)
 	}
 }
 
+static void report_settings(struct server *s)
+{
+	struct core *c = node_core(s->node);
+
+	if (s->o.connect != NULL) {
+		return;
+	}
+	core_setting_is(c, CORE_SETTING_SECRET, digest_of_text(s->secret));
+	core_setting_is(c, CORE_SETTING_STORE, digest_of_store(s->o.store));
+	/* The default follows the memory and the disk of each machine. */
+	core_setting_is(c, CORE_SETTING_STORE_QUOTA,
+		s->o.node.quota_follows_disk ? UINT64_MAX : s->o.node.store_quota);
+}
+
 /* Report the problems of which only daemon/ knows. */
 static void check_machine(struct server *s)
 {
@@ -273,6 +289,7 @@ static void check_machine(struct server *s)
 		report_faults(c, snapshots_take_faults(s->snapshots));
 	}
 	report_secret(s);
+	report_settings(s);
 	if (!resources_allow_descriptor()) {
 		core_problem_occurred(c, PROBLEM_NO_DESCRIPTORS, NULL);
 	}

@@ -6,6 +6,7 @@
 #include <cjson/cJSON.h>
 
 #include "include/coordfs/problem.h"
+#include "include/coordfs/settings.h"
 #include "core/json.h"
 #include "include/coordfs/problem_table.h"
 
@@ -59,6 +60,28 @@ static void a_problem_is_reported_until_it_is_cleared_also_without_a_leader(void
 	core_problem_clear(core_at(w, 2), PROBLEM_NO_DESCENDANTS);
 	pass(w, 1100);
 	assert_false(has(w, 3, PROBLEM_NO_DESCENDANTS));
+}
+
+static void only_a_lasting_difference_of_running_servers_is_reported(void **state)
+{
+	struct world *w = *state;
+
+	core_setting_is(core_at(w, 1), CORE_SETTING_STORE, 7);
+	core_setting_is(core_at(w, 3), CORE_SETTING_STORE, 7);
+	pass(w, 25000);
+	assert_false(has(w, 1, PROBLEM_SETTINGS_DIFFER)); /* node 2 is like an older release */
+	core_setting_is(core_at(w, 2), CORE_SETTING_STORE, 8);
+	pass(w, 14000);
+	assert_false(has(w, 2, PROBLEM_SETTINGS_DIFFER));
+	pass(w, 6000);
+	for (uint64_t id = 1; id <= 3; id++) {
+		assert_true(has(w, id, PROBLEM_SETTINGS_DIFFER));
+		assert_true(says(
+			w, id, CORE_REPORT_PROBLEMS, "one on node 1, node 3; another on node 2\""));
+	}
+	crash(w, 2);
+	pass(w, 14000);
+	assert_false(has(w, 1, PROBLEM_SETTINGS_DIFFER));
 }
 
 static void lost_frames_only_delay_the_report_and_its_end(void **state)
@@ -250,6 +273,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		health_test(a_problem_is_reported_until_it_is_cleared_also_without_a_leader),
+		health_test(only_a_lasting_difference_of_running_servers_is_reported),
 		health_test(lost_frames_only_delay_the_report_and_its_end),
 		health_test(a_failure_that_does_not_recur_goes),
 		health_test(a_problem_of_a_newer_release_is_not_hidden),
