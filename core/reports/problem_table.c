@@ -138,7 +138,7 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"HTTP tokens",
 		.cause = "90 % of the quota of a token are used. Each node reports the tokens of "
 			 "the cluster and of its own file, and a client its own token",
-		.see = "guide/access.md#rules-for-tokens"},
+		.see = "reference/tokens.md#rules-for-tokens"},
 	[PROBLEM_STORE_FAULT] = {"store_fault", "store", "node", PROBLEM_CRITICAL, SEEN_BY_MACHINE,
 		"CoordfsStoreFault", "30s", "Redis cannot be used",
 		"check Redis, and the options of that node that begin with --store",

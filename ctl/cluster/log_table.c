@@ -221,7 +221,7 @@ const struct log_row log_rows[] = {
 		"secret, was not encrypted, or came from a node that is no member: see reason=",
 		"if addr= is one of your machines, look for peer.not_reached or server.not_reached "
 		"in its log. Otherwise close the port to that address",
-		.see = "guide/access.md#ports"},
+		.see = "reference/tokens.md#ports"},
 	{"http.watch", "warning",
 		"the kernel has refused to watch the connection of a waiting HTTP request. If that "
 		"client goes away, coordd notices it only later",
@@ -411,7 +411,7 @@ const struct log_row log_rows[] = {
 	{"secret.refused", "warning",
 		"the changed file of --secret-file cannot be used: text= says why. The former "
 		"secret stays valid",
-		.remedy_of = "secret_refused", .see = "guide/access.md#change-the-secret"},
+		.remedy_of = "secret_refused", .see = "reference/tokens.md#change-the-secret"},
 	{"server.not_reached", "warning",
 		"this client has tried all servers that it knows, and none has admitted it. "
 		"reason= is that of the last one. The client keeps trying",

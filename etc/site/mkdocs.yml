@@ -59,6 +59,7 @@ nav:
       - docs/reference/systems.md
       - docs/reference/daemon.md
       - docs/reference/clients.md
+      - docs/reference/tokens.md
       - docs/reference/backups.md
       - docs/reference/compatibility.md
       - Proxies: docs/reference/proxies.md
