@@ -11,7 +11,7 @@ set -euo pipefail
 
 cd "$(dirname "$0")/../../.."
 
-RELEASE=ad77e8a4e6a63162fdc043909286f263caf0fdd4 # 0.5.0
+RELEASE=d4868f2a11fdb0d7d36a4746e576f61112d674c2 # 0.6.0
 source=$(realpath -m "${COORDFS_BUILD:-build}/release-$RELEASE")
 
 # Builds without optimisation, to save time. Its folder has no .git, so git must not look for one above it.
