@@ -16,7 +16,7 @@
 # shellcheck source=tests/lib/browser.sh
 . "$(dirname "$0")/../../lib/browser.sh"
 
-export TOKEN=a-token-for-operators DASHBOARD_NAMES=${DASHBOARD_NAMES:-45}
+export TOKEN DASHBOARD_NAMES=${DASHBOARD_NAMES:-45}
 mkdir -p "$BUILD/pictures"
 
 shows() { # STATE [URL]
@@ -191,7 +191,7 @@ values_are_browsed() {
 	)
 	post_body 1 /cache/write '{"key":"shop/session","value":"of ann","ttl":5400}'
 	shows values
-	TOKEN=a-token-with-a-rule shows rules
+	TOKEN=$(ctl token --http --name viewer --role read --allow read:cache/shop/session) shows rules
 }
 
 it_is_used_by_keyboard() { shows keyboard; }
@@ -213,9 +213,8 @@ without_a_token_the_page_says_what_is_missing() {
 	TOKEN='' shows anonymous
 }
 
-printf '%s\n' "admin $TOKEN" 'read a-token-with-a-rule name=viewer read:cache/shop/session' >"$work/token"
-chmod 600 "$work/token"
-cluster_up 3 --worry-after 1s --http-token "$work/token"
+cluster_up 3 --worry-after 1s --http-require-token
+TOKEN=$(ctl token --http --name operator --role admin)
 run_cases \
 	all_is_well \
 	it_works_behind_a_proxy_with_a_prefix \
