@@ -168,7 +168,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "token {{ $labels.token }}: its quota is nearly full"
-          description: "Next step: consume messages or remove values that count for this token; or raise its quota: give its clients a token with a larger --quota, or change quota= in the file of HTTP tokens."
+          description: "Next step: consume messages or remove values that count for this token; or raise its quota: replace it by a token with a larger --quota, or change quota= in the file of HTTP tokens."
       - alert: CoordfsStoreFault
         expr: max without (instance, pod) (coordfs_problem{problem="store_fault"})
         for: 30s
@@ -281,6 +281,13 @@ groups:
         annotations:
           summary: "node {{ $labels.node }}: an options file differs from the options in force"
           description: "Next step: stop coordd and start it, as with `systemctl restart coordd`: `coordctl restart` and a reload keep the old options. Or undo the change."
+      - alert: CoordfsSettingsDiffer
+        expr: max without (instance, pod) (coordfs_problem{problem="settings_differ"})
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "setting {{ $labels.setting }}: a setting differs between the servers"
+          description: "Next step: give all servers the same value of this option, or the same content of its file."
       - alert: CoordfsSecretRefused
         expr: max without (instance, pod) (coordfs_problem{problem="secret_refused"})
         for: 1m
@@ -315,7 +322,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "token {{ $labels.token }}: expires soon, or has expired"
-          description: "Next step: give its clients a new token (`coordctl token --client`), and revoke this one."
+          description: "Next step: make a new token of this name with `coordctl token --replace`, hand it out, and run `coordctl token revoke --old`."
       - alert: CoordfsShareInFlight
         expr: max without (instance, pod) (coordfs_problem{problem="share_in_flight"})
         for: 1m
