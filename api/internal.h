@@ -50,10 +50,11 @@ enum api_limit {
 
 /* See token_check.c. */
 struct token_checks {
-	uint64_t version;          /* core_tokens_version() of the copy in api->credentials */
-	bool has_session;          /* when that was last compared */
-	struct unchecked *waiting; /* owned; utlist, oldest first */
-	struct http_share share;   /* of all requests whose token is still to be checked */
+	uint64_t version; /* core_tokens_version() of the copy in api->credentials */
+	bool has_session; /* when that was last compared */
+	bool with_log; /* the copy follows entries that are not applied: it is only for reports */
+	struct unchecked *waiting;          /* owned; utlist, oldest first */
+	struct http_share share;            /* of all requests whose token is still to be checked */
 	const struct http_request *checked; /* is being asked again; NULL: none */
 	struct core_queue_op *op;           /* of the check under way; borrowed from the core */
 	uint64_t begun, confirmed, failed;  /* the numbers of the last such checks */

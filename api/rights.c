@@ -49,7 +49,7 @@ bool api_token_is_in_doubt(const struct api *a, const struct http_request *r)
 		(t != NULL && !bearer_is_of_cluster(t->id))) {
 		return false;
 	}
-	return t == NULL || !api_health(a).session ||
+	return t == NULL || a->checks.with_log || !api_health(a).session ||
 	       a->checks.version != core_tokens_version(a->o.core);
 }
 

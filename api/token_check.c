@@ -13,6 +13,7 @@
 #include <microhttpd.h>
 #include <utlist.h>
 
+#include "include/coordfs/catch_up.h"
 #include "api/internal.h"
 #include "api/leases/leases.h"
 
@@ -30,7 +31,7 @@ struct unchecked {
 void api_tokens_copy(struct api *a)
 {
 	api_leases_keep_replaced(a);
-	credentials_copy_cluster(&a->credentials, a->o.core);
+	credentials_copy_cluster(&a->credentials, a->o.core, a->checks.with_log);
 	core_set_bearers(a->o.core, a->credentials.tokens, a->credentials.n_tokens);
 	a->checks.version = core_tokens_version(a->o.core);
 	a->checks.has_session = api_health(a).session;
@@ -58,19 +59,39 @@ static bool asks_for_report(const struct api *a, const struct http_request *r)
 	       api_role(a, r) != ROLE_NONE;
 }
 
-static void decide(struct api *a, struct unchecked *u, bool cut_off)
+static bool has_failed(const struct api *a, const struct unchecked *u)
+{
+	return u->check <= a->checks.failed || api_health(a).cut_off;
+}
+
+static bool is_late(const struct api *a, const struct unchecked *u)
+{
+	return has_failed(a, u) || uv_now(a->dues.loop) >= u->since_ms + REPORT_WAIT_MS;
+}
+
+/* After a start without a majority, the state is that of the last snapshot, which may be months
+ * old. */
+static bool needs_log(const struct api *a)
+{
+	const struct token_checks *c = &a->checks;
+
+	if (core_has_caught_up(a->o.core) || c->confirmed != 0) {
+		return false;
+	}
+	return c->with_log || (c->waiting != NULL && is_late(a, c->waiting));
+}
+
+static void decide(struct api *a, struct unchecked *u)
 {
 	struct http_request *r = u->request;
-	const bool failed = cut_off || u->check <= a->checks.failed;
-	const bool is_late = failed || uv_now(a->dues.loop) >= u->since_ms + REPORT_WAIT_MS;
 
 	if (u->check <= a->checks.confirmed || !api_token_is_in_doubt(a, r) ||
-		(is_late && asks_for_report(a, r))) {
+		(is_late(a, u) && asks_for_report(a, r))) {
 		forget(u);
 		a->checks.checked = r;
 		http_ask_again(r);
 		a->checks.checked = NULL;
-	} else if (failed) {
+	} else if (has_failed(a, u)) {
 		forget(u);
 		api_refuse(r, MHD_HTTP_SERVICE_UNAVAILABLE, "no_session",
 			"this node cannot check your token, because the cluster does not answer: "
@@ -100,16 +121,15 @@ static void on_due(struct due *d)
 	struct token_checks *c = &a->checks;
 	const uint64_t now_ms = uv_now(a->dues.loop);
 	struct unchecked *u, *next;
-	bool cut_off;
 
 	a->o.begin(a->o.ctx);
-	if (copy_is_old(a)) {
+	if (copy_is_old(a) || c->with_log != needs_log(a)) {
+		c->with_log = needs_log(a);
 		api_tokens_copy(a);
 		api_review(a);
 	}
-	cut_off = api_health(a).cut_off;
 	DL_FOREACH_SAFE (c->waiting, u, next) {
-		decide(a, u, cut_off);
+		decide(a, u);
 	}
 	if (c->waiting == NULL) {
 		return;

@@ -3,11 +3,13 @@
  * the time of a backup.
  */
 #include "include/coordfs/backup.h"
+#include "include/coordfs/http_tokens.h"
 #include "include/coordfs/token.h"
 #include "core/base/base.h"
 #include "core/clients/clients.h"
 #include "core/node/internal.h"
 #include "core/state/access.h"
+#include "core/state/token_preview.h"
 
 struct operator_change {
 	core_token_fn *done;
@@ -32,6 +34,35 @@ const struct core_token *core_token_after(struct core *c, const struct core_toke
 		t = state_token_after(node_of_core(c)->state, t);
 	} while (t != NULL && t->revoked);
 	return t;
+}
+
+static struct state *preview_log(const struct node *n)
+{
+	struct state *preview = token_preview_new(n->state);
+
+	for (uint64_t i = state_index(n->state) + 1; i <= raft_last_index(n->raft); i++) {
+		const struct raft_entry *e = raft_entry_at(n->raft, i);
+
+		if (e != NULL && e->kind == RAFT_COMMAND) {
+			token_preview_apply(preview, e->data, e->len);
+		}
+	}
+	return preview;
+}
+
+void core_http_tokens_each(
+	struct core *c, bool with_log, void (*fn)(void *arg, const struct core_token *t), void *arg)
+{
+	const struct node *n = node_of_core(c);
+	struct state *preview = with_log ? preview_log(n) : NULL;
+	const struct core_token *t = NULL;
+
+	while ((t = state_token_after(with_log ? preview : n->state, t)) != NULL) {
+		if (t->http) {
+			fn(arg, t);
+		}
+	}
+	state_free(preview);
 }
 
 uint64_t core_tokens_version(struct core *c)

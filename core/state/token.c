@@ -13,6 +13,8 @@
 #include <xxhash.h>
 
 #include "core/state/access.h"
+#include "core/state/scratch.h"
+#include "core/state/token_preview.h"
 
 #define LINGER_MS 60000 /* servers cut clients off within a second; arbitrary */
 
@@ -306,6 +308,32 @@ enum status token_apply(struct state *s, const struct session *of, const Wire__C
 		return revoke_name(s, cmd->token_revoke);
 	}
 	return cmd->token_add->replaces ? replace(s, cmd->token_add) : add(s, cmd->token_add);
+}
+
+struct state *token_preview_new(const struct state *s)
+{
+	struct state *preview = state_new(NULL, NULL);
+
+	for (const struct token *t = s->tokens; t != NULL; t = t->hh.next) {
+		(void)insert(preview, &t->is, true); /* `s` has taken it */
+	}
+	return preview;
+}
+
+void token_preview_apply(struct state *preview, const void *command, size_t len)
+{
+	static const struct session member;
+	struct scratch scratch;
+	const Wire__Command *cmd;
+
+	scratch_init(&scratch);
+	cmd = wire__command__unpack(&scratch.allocator, len, command);
+	if (command_check(cmd) == 0 && (cmd->op_case == WIRE__COMMAND__OP_TOKEN_ADD ||
+					       cmd->op_case == WIRE__COMMAND__OP_TOKEN_REVOKE)) {
+		preview->unix_ms = cmd->unix_ms;
+		(void)token_apply(preview, &member, cmd); /* nobody waits for the result */
+	}
+	scratch_fini(&scratch);
 }
 
 void token_to_wire(

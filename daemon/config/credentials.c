@@ -11,6 +11,7 @@
 
 #include "common/sha256.h"
 #include "common/format.h"
+#include "include/coordfs/http_tokens.h"
 #include "include/coordfs/ranges.h"
 #include "include/coordfs/util.h"
 #include "api/httpd/httpd.h"
@@ -116,26 +117,30 @@ static void sort_tokens(struct credentials *c)
 	}
 }
 
-void credentials_copy_cluster(struct credentials *c, struct core *core)
+struct copying {
+	struct credentials *to;
+	size_t room; /* of its tokens */
+};
+
+static void copy_token(void *arg, const struct core_token *t)
 {
-	const struct core_token *t = NULL;
-	size_t more = 0;
+	struct copying *c = arg;
+
+	if (c->to->n_tokens == c->room) {
+		c->room = 2 * c->room + 1;
+		c->to->tokens = xrealloc(c->to->tokens, c->room * sizeof *t);
+	}
+	c->to->tokens[c->to->n_tokens++] = *t;
+}
+
+void credentials_copy_cluster(struct credentials *c, struct core *core, bool with_log)
+{
+	struct copying copying = {c, c->n_tokens};
 
 	while (c->n_tokens > 0 && bearer_is_of_cluster(c->tokens[c->n_tokens - 1].id)) {
 		c->n_tokens--; /* their ids are the largest */
 	}
-	while ((t = core_token_after(core, t)) != NULL) {
-		more += t->http;
-	}
-	if (more == 0) {
-		return;
-	}
-	c->tokens = xrealloc(c->tokens, (c->n_tokens + more) * sizeof *c->tokens);
-	while ((t = core_token_after(core, t)) != NULL) {
-		if (t->http) {
-			c->tokens[c->n_tokens++] = *t;
-		}
-	}
+	core_http_tokens_each(core, with_log, copy_token, &copying);
 	sort_tokens(c);
 }
 

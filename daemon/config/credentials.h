@@ -51,7 +51,7 @@ void http_token_make(const uint8_t random[HTTP_TOKEN_RANDOM_BYTES],
 	char ret_text[HTTP_TOKEN_CHARS + 1], struct core_token *ret_record);
 /* Does the text, which may be NULL, have the form of such a token? */
 bool http_token_has_form(const char *text);
-/* Put the HTTP tokens that the cluster has now beside those of the files. */
-void credentials_copy_cluster(struct credentials *c, struct core *core);
+/* Put the HTTP tokens of core_http_tokens_each() beside those of the files. */
+void credentials_copy_cluster(struct credentials *c, struct core *core, bool with_log);
 
 #endif

@@ -170,6 +170,11 @@ shows_only_reports() { # NODE TOKEN-FILE
 }
 
 without_a_majority_a_known_token_gets_the_status_and_the_metrics() {
+	local former
+
+	former=$(ctl token --http --name former)
+	ctl backup "$work/later" # the snapshot has this token, and only the log has what follows
+	ctl token revoke former
 	(umask 077 && ctl token --http --name monitor --role read >"$work/monitor")
 	mc kill 2
 	mc kill 3
@@ -178,6 +183,7 @@ without_a_majority_a_known_token_gets_the_status_and_the_metrics() {
 	mc stop 1
 	start_alone 1
 	shows_only_reports 1 "$work/monitor"
+	gets 503 1 "$former" /metrics
 	stop_alone
 }
 
