@@ -97,7 +97,8 @@ bool api_refuses_header(void *ctx, struct http_request *r)
 	const struct route *route = api_route(r);
 	struct api_user user;
 
-	if (route != NULL && route->role != ROLE_NONE) { /* a proxy hides whose answer it is */
+	/* A proxy hides whose answer it is. A request that is asked again has the header. */
+	if (route != NULL && route->role != ROLE_NONE && r != a->checks.checked) {
 		http_answer_header(r, "Coordfs-Node", FORMAT(24, "%" PRIu64, api_health(ctx).node));
 	}
 	if (!is_admitted(ctx, r, route)) {

@@ -37,6 +37,7 @@ a_token_is_valid_at_every_server_at_once_until_it_is_revoked() {
 	gets 403 1 "$token" /token/list
 	gets 404 1 "$token" /nowhere
 	gets 401 1 "$WRONG" /nowhere
+	expect_equal 1 "$(api 1 /nodes -i -H "Authorization: Bearer $WRONG" | grep -c ^Coordfs-Node)" "headers with the node"
 	expect_status 1 grep -r -a -F -D skip "$token" "$cluster"/node?
 	ctl token revoke at-3 | grep 'Its programs are refused'
 	gets 401 1 "$token" /version
