@@ -27,9 +27,8 @@ static const struct cron_mark marks[] = {
 		"give this copy the same CRONTAB_NAME, or another if it is a different crontab. To "
 		"take the name back, see `coordctl cron list`"},
 	{CRON_MARK_FOREIGN, PROBLEM_CRON_SCHEDULE,
-		"another user controls its name, so it starts no jobs",
-		"choose another CRONTAB_NAME, or remove the directory that `coordctl cron list` "
-		"names"},
+		"another user controls its name, or the name is refused, so it starts no jobs",
+		"take the CRONTAB_NAME back, or choose another: `coordctl cron list` says why"},
 	{CRON_MARK_REFUSED, PROBLEM_CRON_SCHEDULE,
 		"the file is refused, so this machine starts none of its jobs",
 		"mend the file, and start the service: `coordctl cron list` says what is wrong"},
@@ -44,6 +43,9 @@ static const struct cron_mark marks[] = {
 	{CRON_MARK_HELD, PROBLEM_CRON_SCHEDULE,
 		"a paused line was edited, so the lines that may continue it are paused",
 		"resume or pause each of them: `coordctl cron list` has their names"},
+	{CRON_MARK_DROPPED, PROBLEM_CRON_SCHEDULE,
+		"a line has gone, and no other has taken over its due time or its pause",
+		"put the line back, or forget its job, which `coordctl cron list` names"},
 };
 
 bool cron_has_value(const struct value *v, struct core_name *ret_crontab)

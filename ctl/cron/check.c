@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "ctl/cron/mail.h"
+#include "ctl/cron/plan/version.h"
 #include "ctl/table.h"
 #include "ctl/when.h"
 
@@ -167,6 +168,25 @@ static void warn_of_repeat(const struct crontab *tab, const struct cron_job *job
 	}
 }
 
+static void advise_names(const struct crontab *tab)
+{
+	const struct cron_lines lines = cron_lines_of(tab);
+
+	for (size_t i = 0; i < lines.n; i++) {
+		for (size_t k = 0; k < lines.n && lines.at[i].name == NULL; k++) {
+			if (k != i && cron_are_similar(&lines.at[k], &lines.at[i])) {
+				(void)fprintf(stderr,
+					"coordctl: warning: line %u has the schedule and program "
+					"of line %u, so an "
+					"edit can make it a new job: put '# name: NAME' above it\n",
+					tab->jobs[i].line, tab->jobs[k].line);
+				break;
+			}
+		}
+	}
+	free(lines.at);
+}
+
 void cron_warn(const struct crontab *tab)
 {
 	if (tab->unused_settings_line != 0) {
@@ -199,6 +219,7 @@ int cron_check(const struct ctl *ctl, const struct crontab *tab)
 	for (size_t i = 0; i < tab->n_jobs; i++) {
 		warn_of_command(tab, &tab->jobs[i]);
 	}
+	advise_names(tab);
 	cron_warn(tab);
 	return CTL_OK;
 }

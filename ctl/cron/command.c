@@ -146,7 +146,7 @@ struct run_end cron_command_run(struct cron_command *m, struct client *c)
 		.errors = m->output,
 		.prepare = prepare,
 		.arg = m,
-		.hold = &hold,
+		.hold = m->ended != NULL ? &hold : NULL,
 		.max_time_ms = m->max_time_ms,
 		.grace_ms = m->reason == NULL ? m->service->ctl->grace_ms : 0});
 	(void)close(input); /* it was only read */

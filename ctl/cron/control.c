@@ -18,6 +18,11 @@ static _Noreturn void refuse_name(const char *name)
 		CTL_NO, "there is no job %s: 'coordctl cron list' has the names", table_name(name));
 }
 
+static _Noreturn void refuse_choice(const char *one, const char *other)
+{
+	ctl_fail(CTL_USAGE, "several crontabs have this job: write %s or %s", one, other);
+}
+
 static bool is_in_use(struct client *c, const char *name)
 {
 	CLEANUP(freep) char *text = NULL;
@@ -27,29 +32,44 @@ static bool is_in_use(struct client *c, const char *name)
 		cron_need_job(name, CRON_UNANSWERED);
 	}
 	cron_record_parse(&s, text);
-	return s.from != 0 && !s.moved;
+	return cron_is_active(&s);
 }
 
+/* The word is the full name of a job of a crontab without a name, which comes first. A job whose
+ * line has gone counts only if no other fits. */
 static char *find_in_crontabs(struct client *c, const char *word)
 {
-	CLEANUP(json_freep) cJSON *names = cron_names(c, NULL);
-	const char *found = NULL;
-	const cJSON *each;
+	CLEANUP(json_freep) cJSON *names = cron_all_names(c);
+	const char *found = NULL, *gone = NULL, *also_gone = NULL;
 
 	cron_need_job(word, names != NULL ? CRON_STORED : CRON_UNANSWERED);
-	cJSON_ArrayForEach(each, names)
-	{
-		if (strcmp(cron_short_name(each->valuestring), word) != 0 ||
-			!is_in_use(c, each->valuestring)) {
+	CRON_EACH (each, names) {
+		const char *name = each->string;
+
+		if (strcmp(cron_short_name(name), word) != 0) {
 			continue;
 		}
-		if (found != NULL) {
-			ctl_fail(CTL_USAGE, "several crontabs have this job: write %s or %s", found,
-				each->valuestring);
+		if (!is_in_use(c, name)) {
+			also_gone = gone;
+			gone = name;
+		} else if (found == NULL) {
+			found = name;
+		} else if (strcmp(found, word) == 0) {
+			cron_say(word,
+				"this is the job of a crontab without a name: for the other one, "
+				"write %s",
+				name);
+		} else {
+			refuse_choice(found, name);
 		}
-		found = each->valuestring;
 	}
-	return xstrdup(found != NULL ? found : word);
+	if (found == NULL && also_gone != NULL && cron_item(names, word) == NULL) {
+		refuse_choice(also_gone, gone);
+	}
+	if (found == NULL) {
+		found = gone != NULL && also_gone == NULL ? gone : word;
+	}
+	return xstrdup(found);
 }
 
 char *cron_need_name(struct client *c, const char *word)
@@ -61,7 +81,7 @@ char *cron_need_name(struct client *c, const char *word)
 		refuse_name(name);
 	}
 	cluster_time_need(c); /* says why the node cannot be reached */
-	return rest != word || is_in_use(c, name) ? xstrdup(name) : find_in_crontabs(c, name);
+	return rest != word ? xstrdup(name) : find_in_crontabs(c, name);
 }
 
 void cron_need_job(const char *name, enum cron_stored stored)
@@ -77,29 +97,28 @@ void cron_need_job(const char *name, enum cron_stored stored)
 	}
 }
 
-static bool is_known(const struct cron_state *s)
-{
-	return s->from != 0;
-}
-
 /* These write also what the record has already, which checks the caller's right. */
 static bool request(void *arg, struct cron_state *s)
 {
 	s->requested = true;
 	s->requested_at = MAX(cron_now(), cron_restored() + 1);
-	return is_known(s);
+	return cron_is_active(s);
 }
 
 static bool pause_job(void *arg, struct cron_state *s)
 {
 	cron_pause(s, true, cron_now());
-	return is_known(s);
+	return cron_is_active(s);
 }
 
 static bool resume_job(void *arg, struct cron_state *s)
 {
+	/* Only a crontab without a name can take back a job that was renamed. */
+	if (s->moved && s->successor[0] != '\0' && s->left_by == 0) {
+		return false;
+	}
 	cron_pause(s, false, cron_now());
-	return is_known(s);
+	return cron_is_active(s);
 }
 
 static int change_job(const struct ctl *ctl, bool (*change)(void *arg, struct cron_state *s))
@@ -109,6 +128,9 @@ static int change_job(const struct ctl *ctl, bool (*change)(void *arg, struct cr
 	struct cron_state s;
 
 	cron_need_job(name, cron_update(c, &(struct cron_edit){name}, change, &s));
+	if (!cron_is_active(&s)) {
+		refuse_name(name);
+	}
 	cron_need_job(name, cron_announce(c, name));
 	if (s.last.result == CRON_RUNNING && change != resume_job) {
 		CLEANUP(freep) char *host = table_name(s.last.host);

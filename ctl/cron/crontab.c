@@ -296,6 +296,20 @@ const char *crontab_variable(
 	return "";
 }
 
+const struct cron_job *crontab_notifying_job(const struct crontab *tab)
+{
+	static const char *const names[] = {"CRON_NOTIFY", "MAILTO"};
+
+	for (size_t n = 0; n < ARRAY_SIZE(names); n++) {
+		for (size_t i = 0; i < tab->n_jobs; i++) {
+			if (crontab_variable(tab, &tab->jobs[i], names[n])[0] != '\0') {
+				return &tab->jobs[i];
+			}
+		}
+	}
+	return tab->jobs;
+}
+
 /* --- jobs ------------------------------------------------------------------------------ */
 
 /* The first % ends the command, and each later one a line of its input. \% is a plain %, and in the

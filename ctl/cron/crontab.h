@@ -60,6 +60,9 @@ char *cron_environment_line(char *line);
 /* The value that the variable has for the job; "": it is empty or not set. */
 const char *crontab_variable(
 	const struct crontab *tab, const struct cron_job *job, const char *name);
+/* The job whose variables serve to notify about the whole crontab: the first with a CRON_NOTIFY, or
+ * else with a MAILTO, or else the first. NULL: there are no jobs. */
+const struct cron_job *crontab_notifying_job(const struct crontab *tab);
 /* The name without the prefix of its crontab. */
 const char *cron_short_name(const char *name);
 bool crontab_name_is_valid(const char *name, size_t len);

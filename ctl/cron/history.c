@@ -66,12 +66,22 @@ void history_add_run(struct client *c, const char *name, const struct cron_run *
 	cJSON_Delete(entry);
 }
 
-void history_add_gap(struct client *c, const char *name, const struct cron_gap *gap)
+cJSON *history_gap_json(const struct cron_gap *gap, int64_t missed)
 {
 	cJSON *entry = body_with("result", cron_health_names[CRON_WAS_MISSED]);
 
 	(void)cJSON_AddNumberToObject(entry, "time", (double)gap->first);
 	(void)cJSON_AddNumberToObject(entry, "until", (double)gap->until);
+	if (missed < gap->first) {
+		(void)cJSON_AddTrueToObject(entry, "skipped");
+	}
+	return entry;
+}
+
+void history_add_gap(struct client *c, const char *name, const struct cron_gap *gap, int64_t missed)
+{
+	cJSON *entry = history_gap_json(gap, missed);
+
 	(void)cron_edit(c, &(struct cron_edit){name, CRON_RUNS, with_entry, entry});
 	cJSON_Delete(entry);
 }

@@ -13,7 +13,11 @@
  * same. */
 void history_add_run(struct client *c, const char *name, const struct cron_run *run,
 	const char *output, uint64_t limit_ms);
-void history_add_gap(struct client *c, const char *name, const struct cron_gap *gap);
+void history_add_gap(
+	struct client *c, const char *name, const struct cron_gap *gap, int64_t missed);
+/* The entry of a gap, which the caller frees. `missed` is as in the state: times that have raised
+ * no alarm get "skipped". */
+cJSON *history_gap_json(const struct cron_gap *gap, int64_t missed);
 
 /* The array, with "output" where the caller may read it. The caller frees it. NULL: the cluster has
  * not answered. */

@@ -15,8 +15,8 @@
 #define NOTIFY_MAX_MS 60000u /* arbitrary */
 #define AGAIN_S 60           /* after a failure; arbitrary */
 #define BUSY_S 5             /* while another machine notifies; arbitrary */
-/* At once: a missed time, a failure, a success that has followed, and a repeated mail. */
-#define NOTIFICATIONS_MAX 4
+/* At once: notices, a missed time, a failure, a success that has followed, and a repeated mail. */
+#define NOTIFICATIONS_MAX 5
 
 struct notification {
 	struct cron_command command;
@@ -58,6 +58,39 @@ static void print_run(FILE *out, const struct cron_state *s, const cJSON *run)
 	}
 }
 
+static void print_notices(FILE *out, const char *name, unsigned notices)
+{
+	if ((notices & CRON_NOTICE_HELD) != 0) {
+		(void)fprintf(out,
+			"The job %s is paused, because its line may be the edit of a paused one. "
+			"Decide with 'coordctl cron resume' or 'coordctl cron pause'.\n",
+			name);
+	}
+	if ((notices & CRON_NOTICE_PAUSE_LEFT) != 0) {
+		(void)fprintf(out,
+			"The line of the paused job %s has gone, and no other line has its "
+			"pause.\n",
+			name);
+	}
+	if ((notices & CRON_NOTICE_REVERTED) != 0) {
+		(void)fprintf(out,
+			"The crontab of the job %s goes on with an older version: the last machine "
+			"with the newer one has gone.\n",
+			name);
+	}
+}
+
+static const char *cause_of_miss(const struct cron_state *s)
+{
+	if (!cron_is_active(s)) {
+		return "its line has gone";
+	}
+	if (s->awaited_token != 0 || (s->last.result == CRON_RUNNING && s->last.time < s->missed)) {
+		return "an earlier run has not ended";
+	}
+	return "no machine is known to have begun it within its grace time";
+}
+
 /* A sentence about the event, and the output of its run. The caller frees it. */
 static char *text_of(
 	const char *name, const struct cron_state *s, enum cron_health reason, const cJSON *run)
@@ -67,12 +100,11 @@ static char *text_of(
 	FILE *out = open_memstream(&text, &len);
 
 	NEED_MEMORY(out != NULL);
-	if (reason == CRON_WAS_MISSED) {
+	if (reason == CRON_WAS_MISSED && s->notices != 0) {
+		print_notices(out, name, s->notices);
+	} else if (reason == CRON_WAS_MISSED) {
 		(void)fprintf(out, "The job %s has missed its time, %s: %s.\n", name,
-			zone_time_text(s->zone, s->missed, time),
-			s->last.result == CRON_RUNNING && s->last.time < s->missed
-				? "an earlier run has not ended"
-				: "no machine is known to have begun it within its grace time");
+			zone_time_text(s->zone, s->missed, time), cause_of_miss(s));
 	} else {
 		(void)fprintf(out, "The job %s %s.\n", name,
 			reason == CRON_WELL ? "is well again" : "has failed");
@@ -85,7 +117,7 @@ static char *text_of(
 static bool mark_notified(void *was, struct cron_state *s)
 {
 	cron_notified(s, was);
-	return s->schedule.text[0] != '\0';
+	return s->from != 0;
 }
 
 static bool record_notified(struct notification *n, struct client *c)
@@ -163,12 +195,17 @@ static bool mail_log(struct notification *n, struct client *c)
 }
 
 /* A run mails its own failure, with all its output, unless it is lost. false: that has failed. */
-static bool send_mail(const struct cron_command *m, enum cron_health reason, const cJSON *run)
+static bool send_mail(const struct notification *n, enum cron_health reason, const cJSON *run)
 {
+	const struct cron_command *m = &n->command;
 	const bool is_lost = strcmp(ctl_text(run, "result"), cron_result_names[CRON_LOST]) == 0;
 
 	if (reason != CRON_WAS_MISSED && !is_lost) {
 		return true;
+	}
+	if (n->state.notices != 0) {
+		(void)fprintf(stderr, "coordctl: %s", m->input);
+		return mail_text(m, "needs attention", m->input);
 	}
 	cron_say(m->job->is.name, "%s",
 		is_lost ? "has failed: its runs were lost" : "has missed its time");
@@ -184,7 +221,7 @@ static bool deliver(
 	bool is_delivered;
 
 	if (m->line[0] == '\0') {
-		is_delivered = send_mail(m, reason, run) && record_notified(n, c);
+		is_delivered = send_mail(n, reason, run) && record_notified(n, c);
 		signals_defer();
 		cron_command_cancel(m, c);
 		return is_delivered;
@@ -193,18 +230,11 @@ static bool deliver(
 	if (end.stop_signal != 0) {
 		ctl_end(CTL_FAILED);
 	}
-	if (!end.unsettled && !send_mail(m, reason, run)) {
+	if (!end.unsettled && !send_mail(n, reason, run)) {
 		cron_note_unmailed(c, m->job);
 		return false;
 	}
 	return !end.unsettled;
-}
-
-static bool is_pending(const struct cron_state *s)
-{
-	enum cron_health reason;
-
-	return !s->moved && (s->unmailed || cron_must_notify(s, &reason));
 }
 
 static bool notify_once(struct notification *n, struct client *c)
@@ -214,12 +244,12 @@ static bool notify_once(struct notification *n, struct client *c)
 	CLEANUP(freep)
 	char *line = xstrdup(crontab_variable(&m->service->tab, m->job, "CRON_NOTIFY"));
 	CLEANUP(freep) char *text = NULL;
-	enum cron_health reason;
+	enum cron_health reason = CRON_WAS_MISSED;
 	const cJSON *run;
 	cJSON *runs;
 	bool is_delivered;
 
-	if (!cron_must_notify(&n->state, &reason)) {
+	if (n->state.notices == 0 && !cron_must_notify(&n->state, &reason)) {
 		return mail_log(n, c);
 	}
 	runs = reason != CRON_WAS_MISSED ? history_read(c, name) : NULL;
@@ -227,6 +257,9 @@ static bool notify_once(struct notification *n, struct client *c)
 	m->input = text = text_of(name, &n->state, reason, run);
 	m->line = line;
 	m->time = reason == CRON_WAS_MISSED ? n->state.missed : (int64_t)ctl_number(run, "time");
+	if (n->state.notices != 0) {
+		m->time = cron_now();
+	}
 	m->reason = cron_health_names[reason];
 	is_delivered = deliver(n, c, reason, run);
 	cJSON_Delete(runs);
@@ -242,7 +275,7 @@ static bool ended_unrecorded(struct cron_command *m, struct client *c, const str
 	return true;
 }
 
-void cron_notify_of_retired(
+void cron_notify_of_forgotten(
 	const struct cron_command *failed, struct client *c, const struct cron_state *s)
 {
 	const struct cron_service *v = failed->service;
@@ -268,7 +301,7 @@ void cron_notify_of_retired(
 void cron_notify_soon(
 	const struct cron_service *v, const struct cron_job *job, const struct cron_state *s)
 {
-	if (is_pending(s)) {
+	if (cron_has_news(s)) {
 		cron_wish_notifier(v, job, 0);
 	}
 }
@@ -285,7 +318,7 @@ static int64_t notify_all(
 			break;
 		}
 		cron_need_answer(cron_update(c, &(struct cron_edit){job->is.name}, NULL, &n.state));
-		if (!is_pending(&n.state)) {
+		if (!cron_has_news(&n.state)) {
 			cron_mark(c, job->is.name, CRON_MARK_UNSENT, "");
 			cron_command_cancel(&n.command, c);
 			return CRON_NEVER;
@@ -302,50 +335,84 @@ static int64_t notify_all(
 	return cron_now() + BUSY_S;
 }
 
-static bool note_overdue(void *arg, struct cron_state *s)
+static bool can_notify(const struct crontab *tab, const struct cron_job *job)
 {
-	return s->predecessor[0] == '\0' && cron_note_overdue(s, cron_now());
+	return crontab_variable(tab, job, "CRON_NOTIFY")[0] != '\0' || mail_is_possible(tab, job);
 }
 
-/* An outdated machine starts no job, but it may be the only one that can report their misses. A
- * line that it lacks gets the variables of its last one. */
-static void notify_of_misses(const struct cron_service *v, struct client *c)
+bool cron_notify_now(const struct cron_service *v, struct client *c, const struct cron_job *job)
 {
-	CLEANUP(json_freep) cJSON *names = cron_current_names(v, c);
+	int64_t again = CRON_NEVER;
 
-	for (const cJSON *name = cJSON_IsObject(names) ? names->child : NULL; name != NULL;
-		name = name->next) {
-		struct cron_job job = v->tab.jobs[0];
-		struct cron_state s;
+	if (can_notify(&v->tab, job)) {
+		again = notify_all(v, c, job);
+	}
+	return again == CRON_NEVER || again <= cron_now() + BUSY_S;
+}
 
-		for (size_t i = 1; i < v->tab.n_jobs && strcmp(job.is.name, name->string) != 0;
-			i++) {
-			job = v->tab.jobs[i];
-		}
-		if (!cJSON_IsString(name) ||
-			(crontab_variable(&v->tab, &job, "CRON_NOTIFY")[0] == '\0' &&
-				!mail_is_possible(&v->tab, &job))) {
-			continue;
-		}
-		(void)snprintf(job.is.name, sizeof job.is.name, "%s", name->valuestring);
-		cron_need_answer(
-			cron_update(c, &(struct cron_edit){job.is.name}, note_overdue, &s));
-		if (cron_now() >= cron_overdue_at(&s) && is_pending(&s)) {
-			(void)notify_all(v, c, &job); /* the follower asks again within a minute */
+/* A job with this name, and the variables of its line. Without a line, it has the crontab's. */
+static struct cron_job job_called(const struct crontab *tab, const char *name)
+{
+	const struct cron_job *line = crontab_notifying_job(tab);
+	struct cron_job job = {.n_variables = tab->n_variables};
+
+	if (line != NULL && can_notify(tab, line)) {
+		job.n_variables = line->n_variables;
+	}
+	for (size_t i = 0; i < tab->n_jobs; i++) {
+		if (strcmp(tab->jobs[i].is.name, name) == 0) {
+			job.n_variables = tab->jobs[i].n_variables;
 		}
 	}
+	(void)snprintf(job.is.name, sizeof job.is.name, "%.*s", (int)strcspn(name, "\r\n"), name);
+	return job;
+}
+
+static bool note_overdue(void *arg, struct cron_state *s)
+{
+	return cron_note_overdue(s, cron_now());
+}
+
+bool cron_notify_of_unattended(const struct cron_service *v, struct client *c, const char *name)
+{
+	const struct cron_job job = job_called(&v->tab, name);
+	struct cron_state s;
+
+	cron_need_answer(cron_update(c, &(struct cron_edit){name}, note_overdue, &s));
+	return cron_notify_now(v, c, &job);
+}
+
+bool cron_notify_of_obstacle(const struct cron_service *v, const char *obstacle)
+{
+	const struct cron_job job = job_called(&v->tab, v->path);
+	CLEANUP(freep) char *line = xstrdup(crontab_variable(&v->tab, &job, "CRON_NOTIFY"));
+	CLEANUP(freep) char *text = NULL;
+	struct cron_command m = {.service = v,
+		.job = &job,
+		.line = line,
+		.time = cron_now(),
+		.reason = cron_health_names[CRON_WAS_MISSED],
+		.max_time_ms = NOTIFY_MAX_MS};
+	struct run_end end = {.outcome = RUN_EXITED};
+
+	NEED_MEMORY(asprintf(&text, "The crontab %s on %s does not run as written: %s.\n", v->path,
+			    v->host, obstacle) >= 0);
+	m.input = text;
+	if (line[0] != '\0') {
+		end = cron_command_run(&m, NULL);
+	}
+	if (end.stop_signal != 0) {
+		ctl_end(CTL_FAILED);
+	}
+	/* A mail that fails after the command does not repeat the command. */
+	return end.outcome == RUN_EXITED && end.status == 0 &&
+	       (mail_text(&m, "needs attention", text) || line[0] != '\0');
 }
 
 void cron_notifier(const struct cron_service *v, const struct cron_job *job)
 {
 	struct client *c = client_new(v->ctl->socket);
 
-	if (cron_is_current(v, c)) {
-		cron_wish_notifier(v, job, notify_all(v, c, job));
-	} else {
-		cluster_time_need(c);
-		notify_of_misses(v, c);
-		cron_wish_notifier(v, job, CRON_NEVER);
-	}
+	cron_wish_notifier(v, job, cron_is_current(v, c, job) ? notify_all(v, c, job) : CRON_NEVER);
 	ctl_end(CTL_OK);
 }

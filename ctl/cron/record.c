@@ -75,6 +75,12 @@ void cron_record_parse(struct cron_state *ret_state, const char *text)
 	(void)snprintf(s->zone, sizeof s->zone, "%s", text_of(json, "zone"));
 	(void)snprintf(s->differs, sizeof s->differs, "%s", text_of(json, "differs"));
 	(void)snprintf(s->predecessor, sizeof s->predecessor, "%s", text_of(json, "predecessor"));
+	(void)snprintf(s->successor, sizeof s->successor, "%s", text_of(json, "successor"));
+	(void)snprintf(s->awaited, sizeof s->awaited, "%s",
+		text_of(json, s->predecessor[0] != '\0' ? "predecessor" : "awaited"));
+	s->awaited_token = strtoull(text_of(json, "awaited_token"), NULL, 10);
+	s->moves = (unsigned)number(json, "moves");
+	s->notices = (unsigned)number(json, "notices") & CRON_NOTICES;
 	s->line = (uint32_t)number(json, "line");
 	s->left_by = (uint32_t)number(json, "left_by");
 	s->moved = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(json, "moved"));
@@ -181,11 +187,19 @@ char *cron_record_text(const struct cron_state *s)
 	CLEANUP(freep) char *line = NULL;
 	char *text = NULL;
 
-	add_summary(json, s);
+	if (cron_is_active(s)) { /* nodes report no other job */
+		add_summary(json, s);
+	}
 	add_text(json, "schedule", s->schedule.text);
 	add_text(json, "zone", s->zone);
 	add_text(json, "differs", s->differs);
 	add_text(json, "predecessor", s->predecessor);
+	add_text(json, "successor", s->moved ? s->successor : "");
+	add_text(json, "awaited",
+		s->awaited_token != 0 && s->predecessor[0] == '\0' ? s->awaited : "");
+	add_token(json, "awaited_token", s->awaited_token);
+	add_number(json, "moves", s->moves);
+	add_number(json, "notices", s->notices);
 	add_number(json, "line", s->line);
 	add_number(json, "left_by", s->left_by);
 	add_flag(json, "moved", s->moved);

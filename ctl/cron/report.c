@@ -3,6 +3,7 @@
  */
 #include <stdio.h>
 
+#include "common/utf8.h"
 #include "ctl/cron/control.h"
 #include "ctl/cron/history.h"
 #include "ctl/cron/record.h"
@@ -11,6 +12,9 @@
 #include "ctl/http/cluster_time.h"
 #include "ctl/locks/holders.h"
 #include "ctl/table.h"
+
+#define COMMAND_HEAD 10 /* bytes; with the tail, they fit a column */
+#define COMMAND_TAIL 29
 
 static void add_titles(struct table *t, const char *const *titles)
 {
@@ -34,7 +38,7 @@ static void add_result(struct table *t, const cJSON *run)
 	if (strcmp(result, cron_result_names[CRON_FAILED]) == 0) {
 		table_add(t, "%s (%.0f)", result, ctl_number(run, "status"));
 	} else if (cJSON_HasObjectItem(run, "until")) {
-		table_add(t, "%s until %s", result,
+		table_add(t, "%s until %s", ctl_is(run, "skipped") ? "skipped" : result,
 			table_time_with_seconds(ctl_number(run, "until") * 1000, until));
 	} else {
 		table_add(t, "%s", result);
@@ -82,6 +86,26 @@ static enum cron_stored read_job(struct client *c, const char *name, struct cron
 	return stored;
 }
 
+/* The caller frees it. NULL: the job is another user's, or its machines run an older release. */
+static char *read_command(struct client *c, const char *name)
+{
+	CLEANUP(freep) char *text = NULL;
+
+	return cron_peek(c, name, CRON_COMMAND_TEXT, &text) == CRON_STORED ? TAKE(text) : NULL;
+}
+
+/* A command as plain text, with its quotes as they are. The caller frees it. */
+static char *one_line(const char *command)
+{
+	char *text = xstrdup(command);
+
+	table_clean(text, strlen(text));
+	for (char *at = text; (at = strpbrk(at, "\t\n")) != NULL;) {
+		*at = ' ';
+	}
+	return text;
+}
+
 /* --- cron list ------------------------------------------------------------------------- */
 
 static const char *health_of(const struct cron_state *s)
@@ -95,8 +119,9 @@ static const char *health_of(const struct cron_state *s)
 	return cron_health_names[cron_now() >= cron_overdue_at(s) ? CRON_WAS_MISSED : s->health];
 }
 
-static cJSON *job_json(const char *name, const struct cron_state *s)
+static cJSON *job_json(struct client *c, const char *name, const struct cron_state *s)
 {
+	CLEANUP(freep) char *command = read_command(c, name);
 	cJSON *job = body_with("name", name);
 	const int64_t next = s->retry_at != 0 ? cron_wake(s) : s->next;
 
@@ -113,7 +138,27 @@ static cJSON *job_json(const char *name, const struct cron_state *s)
 	if (s->last.result != CRON_NO_RUN) {
 		(void)cJSON_AddItemToObject(job, "last", cron_run_json(&s->last));
 	}
-	return job;
+	return body_add(job, "command", command);
+}
+
+/* Commands tend to differ at their ends, so a long one loses its middle. */
+static void add_command(struct table *t, const char *text)
+{
+	CLEANUP(freep) char *command = one_line(text[0] != '\0' ? text : "-");
+	const size_t len = strlen(command);
+	size_t head = COMMAND_HEAD, tail;
+
+	if (len <= COMMAND_HEAD + 1 + COMMAND_TAIL) {
+		table_add(t, "%s", command);
+		return;
+	}
+	while (!utf8_valid(command, head)) {
+		head--;
+	}
+	for (tail = len - COMMAND_TAIL; !utf8_valid(command, tail);) {
+		tail++;
+	}
+	table_add(t, "%.*s…%s", (int)head, command, command + tail);
 }
 
 static void add_job(struct table *t, const cJSON *job)
@@ -124,6 +169,7 @@ static void add_job(struct table *t, const cJSON *job)
 
 	table_add(t, "%s%s%s", schedule, ctl_text(job, "zone")[0] != '\0' ? " " : "",
 		ctl_text(job, "zone")[0] != '\0' ? zone : "");
+	add_command(t, ctl_text(job, "command"));
 	add_time(t, ctl_number(last, "began") / 1000);
 	add_host(t, last);
 	add_result(t, last);
@@ -148,46 +194,42 @@ static void print_difference(const cJSON *job)
 /* Only the user of the crontab and operators can read the detail of a mark. */
 static void print_if_mark(struct client *c, const char *name)
 {
-	static const char *const marks[] = {CRON_MARK_UNSENT, CRON_MARK_UNREADABLE,
-		CRON_MARK_DIFFERS, CRON_MARK_SHARED, CRON_MARK_OUTDATED, CRON_MARK_MOVED,
-		CRON_MARK_FOREIGN, CRON_MARK_HELD, CRON_MARK_RENAMED, CRON_MARK_UNNAMED,
-		CRON_MARK_REFUSED};
+	const char *suffix = name + strcspn(name, "@");
+	bool is_mark = strcmp(suffix, CRON_MARK_UNSENT) == 0;
+	CLEANUP(freep) char *text = NULL, *title = NULL;
 
-	for (size_t i = 0; i < ARRAY_SIZE(marks); i++) {
-		CLEANUP(freep) char *text = NULL, *title = NULL;
-
-		if (strcmp(name + strcspn(name, "@"), marks[i]) == 0 &&
-			cron_peek(c, name, NULL, &text) == CRON_STORED) {
-			title = cron_title(name);
-			table_clean(text, strcspn(text, "\n"));
-			(void)printf("\n%s: %s.\n", title, text);
-		}
+	for (size_t i = 0; i < CRON_WARNINGS; i++) {
+		is_mark |= strcmp(suffix, cron_warning_marks[i]) == 0;
+	}
+	if (is_mark && cron_peek(c, name, NULL, &text) == CRON_STORED) {
+		title = cron_title(name);
+		table_clean(text, strcspn(text, "\n"));
+		(void)printf("\n%s: %s.\n", title, text);
 	}
 }
 
 int ctl_cron_list(const struct ctl *ctl)
 {
 	static const char *const titles[] = {
-		"SCHEDULE", "LAST RUN", "HOST", "RESULT", "NEXT RUN", "STATE", "JOB"};
+		"SCHEDULE", "COMMAND", "LAST RUN", "HOST", "RESULT", "NEXT RUN", "STATE", "JOB"};
 	CLEANUP(client_freep) struct client *c = client_new(ctl->socket);
 	struct table table = {.columns = ARRAY_SIZE(titles)};
 	cJSON *names, *jobs = cJSON_CreateArray();
 	const cJSON *each;
 
 	cluster_time_need(c);
-	names = cron_names(c, NULL);
+	names = cron_all_names(c);
 	cron_need_job("", names != NULL ? CRON_STORED : CRON_UNANSWERED);
 	cJSON_ArrayForEach(each, names)
 	{
 		struct cron_state s;
-		const enum cron_stored stored =
-			cron_name_is_valid(cron_short_name(each->valuestring))
-				? read_job(c, each->valuestring, &s)
-				: CRON_MISSING;
+		const enum cron_stored stored = cron_name_is_valid(cron_short_name(each->string))
+							? read_job(c, each->string, &s)
+							: CRON_MISSING;
 
 		cron_need_job("", stored == CRON_UNANSWERED ? stored : CRON_STORED);
-		if (stored == CRON_STORED && s.from != 0 && !s.moved) {
-			(void)cJSON_AddItemToArray(jobs, job_json(each->valuestring, &s));
+		if (stored == CRON_STORED && cron_is_active(&s)) {
+			(void)cJSON_AddItemToArray(jobs, job_json(c, each->string, &s));
 		}
 	}
 	if (!ctl->json) {
@@ -204,7 +246,7 @@ int ctl_cron_list(const struct ctl *ctl)
 	cJSON_ArrayForEach(each, names)
 	{
 		if (!ctl->json) {
-			print_if_mark(c, each->valuestring);
+			print_if_mark(c, each->string);
 		}
 	}
 	cJSON_Delete(jobs);
@@ -214,7 +256,7 @@ int ctl_cron_list(const struct ctl *ctl)
 
 /* --- cron log -------------------------------------------------------------------------- */
 
-static void print_runs(const cJSON *runs)
+static void print_runs(const cJSON *runs, const char *command)
 {
 	static const char *const titles[] = {"TIME", "BEGAN", "HOST", "DURATION", "RESULT"};
 	struct table table = {.columns = ARRAY_SIZE(titles)};
@@ -231,6 +273,11 @@ static void print_runs(const cJSON *runs)
 		add_result(&table, run);
 	}
 	table_print(&table);
+	if (command != NULL) {
+		CLEANUP(freep) char *line = one_line(command);
+
+		(void)printf("\nCommand: %s\n", line);
+	}
 	cJSON_ArrayForEach(run, runs)
 	{
 		if (cJSON_HasObjectItem(run, "output")) {
@@ -269,12 +316,21 @@ int ctl_cron_log(const struct ctl *ctl)
 	runs = history_read(c, name);
 	cron_need_job(name, runs != NULL ? CRON_STORED : CRON_UNANSWERED);
 	add_present_run(runs, &s.last);
+	if (!cron_is_active(&s) && s.skipped.first != 0) {
+		(void)cJSON_AddItemToArray(runs, history_gap_json(&s.skipped, s.missed));
+	}
 	for (run = runs->child; run != NULL && ctl->json; run = run->next) {
 		print_json(run);
 	}
 	if (!ctl->json) {
-		print_runs(runs);
+		CLEANUP(freep) char *command = read_command(c, name);
+
+		print_runs(runs, command);
 	}
 	cJSON_Delete(runs);
+	if (!cron_is_active(&s)) {
+		cron_say(name, "%s", s.moved ? "has another name now" : "has no line any more");
+		return CTL_NO;
+	}
 	return CTL_OK;
 }

@@ -6,7 +6,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
@@ -14,24 +13,17 @@
 #include <unistd.h>
 
 #include "ctl/cron/check.h"
+#include "ctl/cron/plan/copies.h"
 #include "ctl/cron/hash.h"
-#include "ctl/http/cluster_time.h"
 #include "ctl/run/signals.h"
 
 /* Between two polls of the file. It is read when two polls agree, so not while it is written. */
 #define LOOK_MS 1000u
-#define AGAIN_MS 5000u   /* after a child has failed; arbitrary */
-#define REFUSAL_MAX_S 5u /* to report a wrong file at the start; arbitrary */
+#define AGAIN_MS 5000u    /* after a child has failed; arbitrary */
+#define REFUSAL_MAX_S 5u  /* to report a wrong file at the start; arbitrary */
+#define SIGN_OFF_MAX_S 3u /* otherwise the others notice the stop when the post ends */
 /* A task is the index of a job for its turn, that plus the number of jobs for its notifier, or: */
 #define FOLLOWER SIZE_MAX
-
-/* One write(2) to the pipe, so it arrives whole. */
-struct wish {
-	pid_t pid;
-	unsigned edition;
-	size_t task;
-	uint64_t at_ms; /* ctl_now_ms() */
-};
 
 struct timer {
 	uint64_t at_ms; /* ctl_now_ms(); UINT64_MAX: not set */
@@ -60,62 +52,6 @@ struct scheduler {
 	struct source read, seen; /* at the last reading, and at the last poll */
 	uint64_t look_ms;
 };
-
-/* --- for the children ------------------------------------------------------------------ */
-
-int64_t cron_now(void)
-{
-	return (int64_t)(cluster_time_ms() / 1000);
-}
-
-int64_t cron_restored(void)
-{
-	return (int64_t)(cluster_time_restored_ms() / 1000);
-}
-
-static void send_wish(const struct cron_service *v, size_t task, int64_t time)
-{
-	const uint64_t now_ms = cluster_time_ms();
-	struct wish wish;
-
-	memset(&wish, 0, sizeof wish);
-	wish.pid = getpid();
-	wish.edition = v->edition;
-	wish.task = task;
-	wish.at_ms = UINT64_MAX;
-	if (time != CRON_NEVER) {
-		wish.at_ms = ctl_now_ms() + MAX((uint64_t)time * 1000, now_ms) - now_ms;
-	}
-	(void)!write(v->wishes, &wish, sizeof wish); /* fails only if nobody reads it any more */
-}
-
-void cron_wish(const struct cron_service *v, const struct cron_job *job, int64_t time)
-{
-	send_wish(v, (size_t)(job - v->tab.jobs), time);
-}
-
-void cron_wish_notifier(const struct cron_service *v, const struct cron_job *job, int64_t time)
-{
-	send_wish(v, v->tab.n_jobs + (size_t)(job - v->tab.jobs), time);
-}
-
-void cron_need_answer(enum cron_stored stored)
-{
-	if (stored == CRON_UNANSWERED) {
-		ctl_end(CTL_FAILED);
-	}
-}
-
-void cron_say(const char *name, const char *fmt, ...)
-{
-	char text[1024];
-	va_list ap;
-
-	va_start(ap, fmt);
-	(void)vsnprintf(text, sizeof text, fmt, ap);
-	va_end(ap);
-	(void)fprintf(stderr, "coordctl: job %s: %s\n", name, text);
-}
 
 /* --- children -------------------------------------------------------------------------- */
 
@@ -169,7 +105,7 @@ static uint64_t start_if_due(struct scheduler *s, size_t task, uint64_t now_ms)
 /* The earliest requested time counts: an extra check does no harm. */
 static void read_wishes(struct scheduler *s)
 {
-	struct wish wish;
+	struct cron_wish wish;
 
 	while (read(s->wishes, &wish, sizeof wish) == sizeof wish) {
 		if (wish.edition == s->service.edition) {
@@ -244,9 +180,12 @@ static void restart_follower(struct scheduler *s)
 }
 
 /* Under another name, each line would be a second job beside that of the other machines. */
-static bool keeps_name(const struct crontab *was, struct crontab *tab)
+static bool keeps_name(const struct cron_service *v, struct crontab *tab)
 {
-	if (was->prefix[0] == '\0' || strcmp(was->prefix, tab->prefix) == 0) {
+	const struct crontab *was = &v->tab;
+
+	if (was->prefix[0] == '\0' || strcmp(was->prefix, tab->prefix) == 0 ||
+		(v->shared->is_name_refused && !v->shared->has_used_name)) {
 		return true;
 	}
 	(void)snprintf(tab->error, sizeof tab->error,
@@ -273,7 +212,7 @@ static void use_crontab(struct scheduler *s, const struct crontab *tab)
 	v->version = cron_version_of(tab);
 	v->refusal[0] = '\0';
 	name_copy(v, tab);
-	*v->newest = ++v->edition;
+	v->shared->edition = ++v->edition;
 	s->follower = (struct timer){0};
 	s->timers = xrealloc(s->timers, (2 * tab->n_jobs + 1) * sizeof *s->timers);
 	for (size_t i = 0; i < 2 * tab->n_jobs; i++) {
@@ -296,7 +235,7 @@ static void follow_file(struct scheduler *s)
 	if (is_same(&s->seen, &s->read) || !is_same(&s->seen, &before)) {
 		return;
 	}
-	is_right = cron_load(&tab, path) && keeps_name(&s->service.tab, &tab);
+	is_right = cron_load(&tab, path) && keeps_name(&s->service, &tab);
 	s->seen = look_at(path);
 	if (is_same(&s->seen, &before)) {
 		s->read = before;
@@ -349,6 +288,22 @@ static void serve(struct scheduler *s)
 	} while (!sleep_until(s, until_ms));
 }
 
+/* Returns true in a child that prints nothing and ends after `limit_s`, and false when it has
+ * ended. */
+static bool is_silent_child(unsigned limit_s)
+{
+	const pid_t pid = fork();
+
+	if (pid == 0) {
+		signals_reset();
+		(void)!freopen("/dev/null", "w", stderr);
+		(void)alarm(limit_s);
+	} else if (pid > 0) {
+		(void)waitpid(pid, NULL, 0); /* its work may fail */
+	}
+	return pid == 0;
+}
+
 /* Runs go on for --grace. Another machine repeats those that are stopped then. */
 static void stop(struct scheduler *s)
 {
@@ -357,6 +312,10 @@ static void stop(struct scheduler *s)
 	}
 	while (s->n_children > 0) {
 		(void)sleep_until(s, ctl_now_ms() + LOOK_MS);
+	}
+	if (!s->service.shared->is_name_refused && is_silent_child(SIGN_OFF_MAX_S)) {
+		cron_sign_off(&s->service);
+		_exit(CTL_OK);
 	}
 }
 
@@ -387,27 +346,27 @@ static void name_machine(const struct ctl *ctl, char ret_host[CRON_HOST_MAX + 1]
 	}
 }
 
-/* A silent child does this, so that no trouble with the cluster hides the error of the file. */
+/* A silent child does this, so that no trouble with the cluster hides the error of the file. The
+ * mark keeps a service that is restarted again and again from notifying each time. */
 static void report_refusal(struct cron_service *v, const struct crontab *tab)
 {
-	const pid_t pid = fork();
+	const char *socket = v->ctl->socket;
+	char detail[CRON_DETAIL_BYTES], *mark;
+	struct client *c;
+	bool is_new;
 
-	if (pid == 0) {
-		const char *socket = v->ctl->socket;
-		char detail[1024];
-
-		(void)!freopen("/dev/null", "w", stderr);
-		(void)alarm(REFUSAL_MAX_S);
-		name_machine(v->ctl, v->host);
-		name_copy(v, tab);
-		(void)snprintf(detail, sizeof detail, "%.400s: %s", v->path, tab->error);
-		cron_mark(client_new(socket != NULL ? socket : ctl_find_socket(v->ctl)), v->copy,
-			CRON_MARK_REFUSED, detail);
-		_exit(CTL_OK);
+	if (!is_silent_child(REFUSAL_MAX_S)) {
+		return;
 	}
-	if (pid > 0) {
-		(void)waitpid(pid, NULL, 0); /* the next start repeats a failed report */
-	}
+	v->tab = *tab;
+	name_machine(v->ctl, v->host);
+	name_copy(v, tab);
+	c = client_new(socket != NULL ? socket : ctl_find_socket(v->ctl));
+	is_new = cron_peek(c, v->copy, CRON_MARK_REFUSED, &mark) == CRON_MISSING;
+	(void)snprintf(detail, sizeof detail, "%.400s: %s", v->path, tab->error);
+	cron_mark(c, v->copy, CRON_MARK_REFUSED, detail);
+	(void)alarm(0);
+	_exit(!is_new || cron_notify_of_obstacle(v, tab->error) ? CTL_OK : CTL_FAILED);
 }
 
 /* Jobs must run although nobody reads the messages. They would inherit SIG_IGN. */
@@ -444,7 +403,7 @@ int ctl_cron(const struct ctl *ctl)
 	name_machine(ctl, s.service.host);
 	signals_act_as_init();
 	ctl_await_socket(&own);
-	s.service.newest = ctl_shared(sizeof *s.service.newest);
+	s.service.shared = ctl_shared(sizeof *s.service.shared);
 	(void)ctl_need(pipe2(ends, O_CLOEXEC));
 	(void)fcntl(ends[0], F_SETFL, O_NONBLOCK); /* cannot fail */
 	s.wishes = ends[0];

@@ -2,9 +2,10 @@
  * service.h - the processes of `coordctl cron FILE`.
  *
  *   coordctl       reads the crontab, and sleeps until a job must be checked (service.c)
- *    |- follower   makes the jobs known, and reads their records after each announcement (enrol.c)
+ *    |- follower   carries out what the planner decides, after each announcement (follower.c)
+ *    |   `- reporter   tells the user about the crontab, and about jobs without a line (notify.c)
  *    |- turn       one for each check of a job: runs it, or waits for the end of its run elsewhere
- *    |             (turn.c, command.c, handover.c)
+ *    |             (turn.c, command.c)
  *    `- notifier   tells the user about a job (notify.c)
  *
  * Only the children talk to the cluster, so nothing delays the times of other jobs. They tell the
@@ -15,10 +16,28 @@
 
 #include <stdatomic.h>
 
+#include "ctl/cron/plan/plan.h"
 #include "ctl/cron/store.h"
 #include "ctl/ctl.h"
 #include "ctl/locks/grant.h"
 #include "ctl/run/run.h"
+
+/* Shared by all processes. */
+struct cron_shared {
+	atomic_uint edition;       /* of the first process */
+	atomic_bool has_used_name; /* the cluster has let a follower use the crontab's name */
+	atomic_bool is_name_refused;
+	atomic_uint notified;       /* the hash of the obstacle that the user has been told; or 0 */
+	_Atomic uint64_t report_ms; /* ctl_now_ms() before which a failed report is not repeated */
+};
+
+/* One write(2) to the pipe, so it arrives whole. */
+struct cron_wish {
+	pid_t pid;
+	unsigned edition;
+	size_t task;
+	uint64_t at_ms; /* ctl_now_ms() */
+};
 
 struct cron_service {
 	const struct ctl *ctl;
@@ -30,11 +49,11 @@ struct cron_service {
 	uint32_t version;                    /* see cron_version_of() */
 	char refusal[CRONTAB_ERROR_MAX + 1]; /* why the file's last edit does not count; or "" */
 	unsigned edition;                    /* counts the readings of the crontab */
-	atomic_uint *newest; /* shared by all processes: the edition of the first one */
-	int wishes;          /* the pipe to the first process */
+	struct cron_shared *shared;
+	int wishes; /* the pipe to the first process */
 };
 
-/* --- service.c: for the children ------------------------------------------------------- */
+/* --- child.c --------------------------------------------------------------------------- */
 
 /* The time of the cluster, in Unix seconds. */
 int64_t cron_now(void);
@@ -50,65 +69,22 @@ void cron_wish_notifier(const struct cron_service *v, const struct cron_job *job
 void cron_need_answer(enum cron_stored stored);
 /* Print "coordctl: job NAME: …". */
 void PRINTF_LIKE(2, 3) cron_say(const char *name, const char *fmt, ...);
+/* May this machine act on the job of this line? That is always so for a crontab without a name. A
+ * child asks this before it uses the job's name, which becomes that of the cluster. */
+bool cron_is_current(const struct cron_service *v, struct client *c, const struct cron_job *job);
 
-/* --- copies.c -------------------------------------------------------------------------- */
+/* --- owner.c --------------------------------------------------------------------------- */
 
-/* A hash of all that decides what the crontab's jobs do. Mere comments do not count. */
-uint32_t cron_version_of(const struct crontab *tab);
-/* Tell the cluster what this machine runs. */
-void cron_post_copy(const struct cron_service *v, struct client *c);
-/* Compare that with the copies among `names`, and mark the problems. Returns whether all copies of
- * this crontab are equal. */
-bool cron_compare_copies(const struct cron_service *v, struct client *c, const cJSON *names);
-/* Before the crontab had its name, has it shared this job with a different line at another path? */
-bool cron_was_shared(const struct cron_service *v, struct client *c, const char *job);
-/* Is this line of a named crontab still a job of a copy without the name? That may also be another
- * team's crontab, so it is not taken over. `names` are those without a prefix. */
-bool cron_has_unnamed_twin(const struct cron_service *v, struct client *c, const cJSON *names,
-	const struct cron_job *job, struct cron_state *ret_twin);
-/* Has another job taken this one over, as far as this crontab is concerned? */
-bool cron_has_lost(const struct cron_service *v, const struct cron_state *s);
-/* Remove what this machine has posted before the crontab had its name. */
-void cron_withdraw_unnamed(const struct cron_service *v, struct client *c);
+/* false: `ret_why` has the reason. */
+bool cron_may_lock(const struct cron_service *v, struct client *c, char ret_why[CRON_DETAIL_BYTES]);
+bool cron_may_use_name(
+	const struct cron_service *v, struct client *c, char ret_why[CRON_DETAIL_BYTES]);
 
-/* --- version.c: for named crontabs ----------------------------------------------------- */
+/* --- follower.c ------------------------------------------------------------------------ */
 
-/* End the process if another user controls the crontab's directory. */
-void cron_need_ownership(const struct cron_service *v, struct client *c);
-/* Make this machine's version the current one, if it is new here or there is none. `unnamed` is its
- * list (enrol.c) from before it had a name, or NULL. false: the cluster refuses it. */
-bool cron_claim(const struct cron_service *v, struct client *c, const cJSON *unnamed);
-/* The job of each line of the current version, in an object that the caller frees; or NULL. */
-cJSON *cron_current_names(const struct cron_service *v, struct client *c);
-/* End the follower if the version was removed, so that the next one claims it. */
-void cron_need_version(const struct cron_service *v, struct client *c);
-/* May this machine act on the jobs? That is always so for a crontab without a name. A child asks
- * this before it uses their names, which become those of the cluster. */
-bool cron_is_current(const struct cron_service *v, struct client *c);
-/* The same, with the name of the job that this one takes over, or "". */
-bool cron_find_predecessor(const struct cron_service *v, struct client *c,
-	const struct cron_job *job, char ret_name[CRON_FULL_NAME_MAX + 1]);
-/* All jobs of this version have taken over their predecessors. */
-void cron_forget_predecessors(const struct cron_service *v, struct client *c);
-/* The other prefixes under which this machine has run its file, in an array that the caller frees.
- */
-cJSON *cron_former_prefixes(const struct cron_service *v, struct client *c);
-/* Mark it as a problem if a line of the list `jobs` still has a job under one of them. */
-void cron_mark_former(
-	const struct cron_service *v, struct client *c, const cJSON *prefixes, const cJSON *jobs);
-
-/* --- handover.c ------------------------------------------------------------------------ */
-
-/* Let the job go on with the state and the log of its predecessor. false: that is still running. */
-bool cron_take_over(const struct cron_service *v, struct client *c, const struct cron_job *job,
-	const char *predecessor);
-
-/* --- enrol.c --------------------------------------------------------------------------- */
-
-/* Create the job's record, or compare it with the line: see cron_compare(). */
-enum cron_stored cron_enrol(const struct cron_service *v, struct client *c,
-	const struct cron_job *job, bool is_edited, struct cron_state *ret_state);
 _Noreturn void cron_follow(const struct cron_service *v);
+/* Tell the other machines that this one has stopped. */
+void cron_sign_off(const struct cron_service *v);
 
 /* --- turn.c ---------------------------------------------------------------------------- */
 
@@ -136,7 +112,7 @@ void cron_lock_name(const char *job, const char *suffix, char ret_lock[CORE_NAME
 /* Take the job's lock, or one with a `suffix`. false: others have had it for all of `wait_ms`. */
 bool cron_command_lock(
 	struct cron_command *m, struct client *c, const char *suffix, uint64_t wait_ms);
-/* Both of these release the lock. */
+/* Both of these release the lock. A command without `ended` runs without one. */
 struct run_end cron_command_run(struct cron_command *m, struct client *c);
 void cron_command_cancel(struct cron_command *m, struct client *c);
 
@@ -147,10 +123,17 @@ void cron_notify_soon(
 	const struct cron_service *v, const struct cron_job *job, const struct cron_state *s);
 /* Record that a mail about the job has failed, so that a notifier makes up for it. */
 void cron_note_unmailed(struct client *c, const struct cron_job *job);
-/* The last run of `s` has failed, and its job is gone. Without a record, CRON_NOTIFY gets one try.
+/* The last run of `s` has failed, and its job is forgotten. Without a record, CRON_NOTIFY gets one
+ * try.
  */
-void cron_notify_of_retired(
+void cron_notify_of_forgotten(
 	const struct cron_command *failed, struct client *c, const struct cron_state *s);
+/* Do the work of a notifier, if the job's variables give a way to. false: try again later. */
+bool cron_notify_now(const struct cron_service *v, struct client *c, const struct cron_job *job);
+/* The same for a job for which this machine has no notifier. */
+bool cron_notify_of_unattended(const struct cron_service *v, struct client *c, const char *name);
+/* The same for what keeps this copy of the crontab from running. That needs no cluster. */
+bool cron_notify_of_obstacle(const struct cron_service *v, const char *obstacle);
 _Noreturn void cron_notifier(const struct cron_service *v, const struct cron_job *job);
 
 #endif

@@ -15,6 +15,21 @@ static int64_t next_after(const struct cron_state *s, int64_t after)
 	return schedule_next(&s->schedule, s->zone, after);
 }
 
+bool cron_is_active(const struct cron_state *s)
+{
+	return !s->moved && (s->schedule.text[0] != '\0' || s->next != 0);
+}
+
+bool cron_has_left(const struct cron_state *s, uint32_t path)
+{
+	return s->moved || s->left_by == path;
+}
+
+bool cron_lacks_state(const struct cron_state *s)
+{
+	return s->predecessor[0] != '\0' && s->awaited_token == 0;
+}
+
 static bool has_come(const struct cron_state *s, int64_t now)
 {
 	return !s->paused && s->next != 0 && s->next <= now;
@@ -66,10 +81,9 @@ static int64_t take_time(struct cron_state *s, int64_t now, int64_t restored, st
 	return latest;
 }
 
-/* Until a handover, the times are those of the predecessor. */
 static bool owes_run(const struct cron_state *s, int64_t now)
 {
-	return has_come(s, now) && s->predecessor[0] == '\0' && s->schedule.text[0] != '\0';
+	return has_come(s, now) && !cron_lacks_state(s) && s->schedule.text[0] != '\0';
 }
 
 /* Of the times that have come, leave only the one that gets a run. */
@@ -89,6 +103,7 @@ static void take_line(struct cron_state *s, const struct cron_job *job, int64_t 
 	if (owes_run(s, now) && !schedule_equals(&s->schedule, &job->schedule)) {
 		skip_to_latest(s, now);
 	}
+	s->notices &= ~(unsigned)CRON_NOTICE_PAUSE_LEFT;
 	s->schedule = job->schedule;
 	memcpy(s->zone, job->zone, sizeof s->zone);
 	s->differs[0] = '\0';
@@ -151,6 +166,7 @@ void cron_pause(struct cron_state *s, bool paused, int64_t now)
 	s->was_paused = paused && s->moved;
 	s->decided = now;
 	s->held = false;
+	s->notices &= ~(unsigned)CRON_NOTICE_HELD;
 	if (!paused) {
 		s->moved = false;
 		s->left_by = 0;
@@ -163,31 +179,24 @@ void cron_pause(struct cron_state *s, bool paused, int64_t now)
 	}
 }
 
-/* A pause also stops the machines of releases that know no handover. */
-bool cron_close(struct cron_state *s, const struct cron_settings *is, int64_t now)
-{
-	if (s->last.result == CRON_RUNNING) {
-		cron_end(s, is, CRON_LOST, now);
-	}
-	if (!s->moved) {
-		s->was_paused = s->paused;
-	}
-	s->moved = s->paused = true;
-	return s->from != 0;
-}
+/* --- lines that go, and renames -------------------------------------------------------- */
 
-/* Without a predecessor, its old times are over: its successor may have run them. */
-void cron_open(struct cron_state *s, const char *predecessor, int64_t now)
+void cron_retire(struct cron_state *s, int64_t now)
 {
-	ASSERT(s->from == 0 || s->moved);
-	(void)snprintf(s->predecessor, sizeof s->predecessor, "%s", predecessor);
-	s->paused = s->held || (s->was_paused && predecessor[0] == '\0');
-	s->moved = s->requested = false;
-	s->decided = 0;
-	if (s->from == 0 || predecessor[0] == '\0') {
-		s->from = MAX(s->from, now);
-		s->next = s->retry_at = 0;
+	if (owes_run(s, now) || s->requested) {
+		s->missed = owes_run(s, now) ? s->next : now;
+		s->health = CRON_WAS_MISSED;
+		widen(&s->skipped, (struct cron_gap){s->missed, now + 1});
 	}
+	if (s->retry_at != 0) {
+		give_up(s);
+	}
+	s->notices &= ~(unsigned)CRON_NOTICE_HELD;
+	s->schedule = (struct schedule){0};
+	s->differs[0] = '\0';
+	s->from = MAX(s->from, now);
+	s->next = 0;
+	s->requested = false;
 }
 
 static bool is_paused_by_user(const struct cron_state *s)
@@ -195,62 +204,114 @@ static bool is_paused_by_user(const struct cron_state *s)
 	return s->moved ? s->was_paused : s->paused;
 }
 
-/* Takes the pause or resume under the other name of the job, if that is the later one. */
-static void take_decision(struct cron_state *s, const struct cron_state *other)
+void cron_follow_job(struct cron_state *s, const struct cron_state *other)
 {
-	if (other->decided > s->decided) {
+	if (!cron_is_active(s) && !cron_is_active(other)) {
+		s->from = MAX(s->from, other->from);
+	}
+	if (is_paused_by_user(other) && !s->paused) {
+		s->held = s->paused = true;
+		s->notices |= CRON_NOTICE_HELD;
+	}
+}
+
+void cron_await(struct cron_state *s, const char *job, uint64_t token)
+{
+	(void)snprintf(s->awaited, sizeof s->awaited, "%s", job);
+	s->awaited_token = token;
+	s->predecessor[0] = '\0';
+}
+
+/* A new name may stand for another command, which must not repeat the run of the old one. */
+static void limit_retry(struct cron_state *s, const char *name, const char *former)
+{
+	if (s->retry_at != 0 && strcmp(cron_short_name(name), cron_short_name(former)) != 0) {
+		give_up(s);
+	}
+}
+
+void cron_end_wait(struct cron_state *s, const char *name, const struct cron_settings *is,
+	const struct cron_state *other)
+{
+	const struct cron_run *run = &other->last;
+
+	if (s->predecessor[0] != '\0' && other->moved && run->token == s->awaited_token) {
+		s->last = *run;
+		s->last.result = CRON_RUNNING;
+		if (run->result != CRON_RUNNING) {
+			cron_end(s, is, run->result,
+				(int64_t)((run->began_ms + run->duration_ms) / 1000));
+			limit_retry(s, name, s->predecessor);
+		}
+	}
+	cron_await(s, "", 0);
+}
+
+/* A pause also stops the machines of releases that know no rename. */
+void cron_close(struct cron_state *s, const char *successor, const struct cron_state *next)
+{
+	ASSERT(!s->moved);
+	(void)snprintf(s->successor, sizeof s->successor, "%s", successor);
+	s->moves = MAX(s->moves, next->moves);
+	s->was_paused = s->paused;
+	s->moved = s->paused = true;
+}
+
+/* The old times and failures are the successor's. */
+void cron_reopen(struct cron_state *s, int64_t now)
+{
+	const struct cron_state closed = *s;
+
+	ASSERT(s->moved);
+	*s = (struct cron_state){
+		.from = MAX(closed.from, now), .moves = closed.moves, .last = closed.last};
+	cron_follow_job(s, &closed);
+}
+
+void cron_take_decision(struct cron_state *s, const struct cron_state *other)
+{
+	if (other->decided > s->decided && !s->held) {
 		cron_pause(s, is_paused_by_user(other), other->decided);
 	}
 }
 
-/* The predecessor may itself have been waiting to take a job over, or have been taken over. The new
- * line counts from its first time, and a pause or resume from when it was given. */
-void cron_inherit(struct cron_state *s, const struct cron_state *closed, const struct cron_job *job,
-	int64_t now)
+void cron_inherit(
+	struct cron_state *s, const char *name, const struct cron_state *closed, const char *former)
 {
 	const struct cron_state own = *s;
-	const int64_t edited = own.next > closed->from ? MIN(own.next - 1, now) : now;
 
-	if (closed->from == 0 || strcmp(closed->predecessor, job->is.name) == 0) {
-		s->predecessor[0] = '\0';
-		s->paused = own.paused || own.was_paused;
-		return;
-	}
-	if (closed->predecessor[0] != '\0') {
-		memcpy(s->predecessor, closed->predecessor, sizeof s->predecessor);
-		if (!own.held) {
-			take_decision(s, closed);
-		}
-		return;
-	}
 	*s = *closed;
-	s->line = own.line;
 	s->paused = is_paused_by_user(closed);
-	s->requested = own.requested || closed->requested;
-	s->requested_at = own.requested ? own.requested_at : closed->requested_at;
 	s->moved = s->was_paused = false;
 	s->left_by = 0;
-	if (s->retry_at != 0 &&
-		strcmp(cron_short_name(own.predecessor), cron_short_name(job->is.name)) != 0) {
-		give_up(s); /* the new name may stand for another command */
+	s->moves++;
+	limit_retry(s, name, former);
+	if (closed->last.result == CRON_RUNNING) {
+		cron_await(s, former, closed->last.token);
+		memcpy(s->predecessor, s->awaited, sizeof s->predecessor);
+		s->last = (struct cron_run){0};
+	} else if (strcmp(s->awaited, name) == 0) {
+		cron_end_wait(s, name, &(struct cron_settings){0}, &own);
 	}
-	if (own.decided <= edited) {
-		take_decision(s, &own);
+	if (own.moved) {
+		return;
 	}
-	take_line(s, job, edited);
-	take_decision(s, &own);
-	s->paused |= own.paused;
 	s->held |= own.held;
+	s->paused |= own.held;
+	if (own.requested) {
+		s->requested = true;
+		s->requested_at = own.requested_at;
+	}
 }
 
 /* --- times ----------------------------------------------------------------------------- */
 
 int64_t cron_wake(const struct cron_state *s)
 {
-	if (s->moved) {
+	if (!cron_is_active(s) || cron_lacks_state(s)) {
 		return CRON_NEVER;
 	}
-	if (s->last.result == CRON_RUNNING || s->requested || s->predecessor[0] != '\0' ||
+	if (s->last.result == CRON_RUNNING || s->requested || s->awaited_token != 0 ||
 		s->skipped.first != 0) {
 		return 0;
 	}
@@ -376,7 +437,7 @@ void cron_end(
 		return;
 	}
 	s->retry_at = retry_time(s, is, now);
-	if (s->retry_at == 0 || s->paused) {
+	if (s->retry_at == 0 || s->paused || !cron_is_active(s)) {
 		give_up(s);
 	}
 }
@@ -399,8 +460,19 @@ bool cron_must_notify(const struct cron_state *s, enum cron_health *ret_reason)
 	return has_miss || has_failure || s->health != s->notified_health;
 }
 
+bool cron_has_news(const struct cron_state *s)
+{
+	enum cron_health reason;
+
+	return !s->moved && (s->notices != 0 || s->unmailed || cron_must_notify(s, &reason));
+}
+
 void cron_notified(struct cron_state *s, const struct cron_state *was)
 {
+	if (was->notices != 0) {
+		s->notices &= ~was->notices;
+		return;
+	}
 	(void)cron_must_notify(was, &s->notified_health); /* one is pending */
 	if (s->notified_health == CRON_WAS_MISSED) {
 		s->notified_missed = was->missed;

@@ -9,6 +9,8 @@
  *      ^                                            |
  *      +--------- cut short: a retry at once -------+
  *
+ * A job whose line has gone has neither a schedule nor a next time, and `from` says since when.
+ *
  * All times are Unix seconds.
  */
 #ifndef COORDFS_CTL_CRON_STATE_H
@@ -39,6 +41,14 @@ enum cron_health {
 	CRON_HEALTHS,
 };
 
+/* Events that are to be notified, and that leave the health as it is. */
+enum cron_notice {
+	CRON_NOTICE_HELD = 1,       /* the job has begun paused */
+	CRON_NOTICE_PAUSE_LEFT = 2, /* its line has gone, and no other has its pause */
+	CRON_NOTICE_REVERTED = 4,   /* the machines of a newer version have gone */
+	CRON_NOTICES = 7,
+};
+
 struct cron_run {
 	enum cron_result result;
 	int64_t time;   /* of the schedule, or of the request */
@@ -62,18 +72,25 @@ struct cron_state {
 
 	uint32_t line; /* in a named crontab: a hash of the texts that have given these */
 
-	/* The job that has the state of this one: it is still to be taken over, or with `moved`, it
-	 * has taken this one over. "": none. */
+	/* The job begins no run before this one of another job has ended; token 0: none. */
+	char awaited[CRON_FULL_NAME_MAX + 1];
+	uint64_t awaited_token;
+	/* The same name, if that is its own run under a former name. See also cron_lacks_state().
+	 */
 	char predecessor[CRON_FULL_NAME_MAX + 1];
-	bool moved;      /* another job has taken this one over, and has paused it */
+
+	bool moved;      /* the job was renamed, and this record is closed and paused */
 	bool was_paused; /* before that */
-	/* The hash of the path of a crontab that has shared this job, and now has a name; or 0. */
+	char successor[CRON_FULL_NAME_MAX + 1]; /* its new name; "": 0.6.0 has not said */
+	unsigned moves; /* the successor has got the state if its count is higher */
+	/* The hash of the path of the copy that has renamed a job of a crontab without a name; or
+	 * 0. */
 	uint32_t left_by;
 
 	int64_t from, next;      /* `next` is the first time after `from`; 0: there is none */
 	struct cron_gap skipped; /* by a pause or an edit, and not yet in the log */
 	bool paused;
-	int64_t decided; /* when the user has paused or resumed it, for a handover; or 0 */
+	int64_t decided; /* when the user has paused or resumed it, for a rename; or 0 */
 	bool held; /* paused until the user decides: its line may be the edit of a paused one */
 	bool requested;       /* by `cron run` */
 	int64_t requested_at; /* 0: an older coordctl has not said when */
@@ -87,8 +104,16 @@ struct cron_state {
 	enum cron_health health, notified_health;
 	int64_t missed, notified_missed; /* the time that was last found overdue */
 	uint64_t failure_to_notify;      /* the token of that run; 0: none */
+	unsigned notices;                /* of enum cron_notice */
 	bool unmailed;                   /* sendmail has failed, and no mail has made up for that */
 };
+
+/* Has the job a line? */
+bool cron_is_active(const struct cron_state *s);
+/* Has the job another name now, for the copies whose path has this hash? */
+bool cron_has_left(const struct cron_state *s, uint32_t path);
+/* Has 0.6.0 written the record during a rename? Then the job's state is in `predecessor`. */
+bool cron_lacks_state(const struct cron_state *s);
 
 /* Unless noted, a result says whether the state has changed. */
 
@@ -100,13 +125,24 @@ bool cron_compare(struct cron_state *s, const struct cron_job *job, const char *
 bool cron_drop(struct cron_state *s);
 void cron_pause(struct cron_state *s, bool paused, int64_t now);
 
-/* For the holder of its lock: the job begins no further run, as another takes it over. */
-bool cron_close(struct cron_state *s, const struct cron_settings *is, int64_t now);
-/* A new or closed job is in a crontab now. `predecessor` may be "". */
-void cron_open(struct cron_state *s, const char *predecessor, int64_t now);
-/* Go on where the predecessor was closed. */
-void cron_inherit(struct cron_state *s, const struct cron_state *closed, const struct cron_job *job,
-	int64_t now);
+/* No crontab has the line any more. A run that the job still owes is missed. */
+void cron_retire(struct cron_state *s, int64_t now);
+/* A new job may be the edit of `other`: it has none of its times, and begins paused if that is. */
+void cron_follow_job(struct cron_state *s, const struct cron_state *other);
+void cron_await(struct cron_state *s, const char *job, uint64_t token);
+/* The awaited run has ended. `other` is the record of its job. */
+void cron_end_wait(struct cron_state *s, const char *name, const struct cron_settings *is,
+	const struct cron_state *other);
+
+/* The job begins no further run, as it goes on in the record `next`. */
+void cron_close(struct cron_state *s, const char *successor, const struct cron_state *next);
+/* A closed record is that of a new job now. */
+void cron_reopen(struct cron_state *s, int64_t now);
+/* The job `name` goes on where the job `former` was closed. */
+void cron_inherit(struct cron_state *s, const char *name, const struct cron_state *closed,
+	const char *former);
+/* Take the pause or resume under another name of the job, if that is the later one. */
+void cron_take_decision(struct cron_state *s, const struct cron_state *other);
 
 /* From when on does the job need its lock: to begin a run, to wait for the end of one, or to log a
  * gap? */
@@ -124,9 +160,11 @@ bool cron_begin(struct cron_state *s, const struct cron_run *run, int64_t restor
 void cron_end(
 	struct cron_state *s, const struct cron_settings *is, enum cron_result result, int64_t now);
 
-/* True if a notification is pending. */
+/* Is anything left to notify or to mail? */
+bool cron_has_news(const struct cron_state *s);
+/* True if a notification of the job's health is pending. */
 bool cron_must_notify(const struct cron_state *s, enum cron_health *ret_reason);
-/* The notification for the state `was` has been delivered. */
+/* The notification for the state `was` has been delivered. Notices come first. */
 void cron_notified(struct cron_state *s, const struct cron_state *was);
 
 #endif

@@ -22,6 +22,7 @@ cJSON *cron_body(const char *name, const char *suffix)
 	return body_with("key", key);
 }
 
+/* `body` NULL: a refusal gets no message. */
 static enum cron_stored stored_of(const cJSON *body, const struct answer *a)
 {
 	CLEANUP(freep) char *key = NULL;
@@ -34,6 +35,9 @@ static enum cron_stored stored_of(const cJSON *body, const struct answer *a)
 	}
 	if (answer_says(a, "write_lost")) {
 		return CRON_WRITE_LOST;
+	}
+	if (body == NULL) {
+		return CRON_REFUSED;
 	}
 	key = table_name(ctl_text(body, "key"));
 	(void)fprintf(stderr, "coordctl: cache/%s: %s%s\n", key, answer_message(a),
@@ -101,48 +105,59 @@ cJSON *cron_entries(struct client *c, cJSON *body)
 	return entries;
 }
 
-static bool add_names(struct client *c, const char *prefix, cJSON *names)
+static bool add_names(struct client *c, const char *prefix, bool readable, cJSON *names)
 {
-	CLEANUP(json_freep) cJSON *entries = cron_entries(c, cron_body(prefix, NULL));
+	CLEANUP(json_freep) cJSON *entries = NULL;
+	cJSON *body = cron_body(prefix, NULL);
 	const cJSON *entry;
 
+	if (readable) {
+		(void)cJSON_AddTrueToObject(body, "details");
+	}
+	entries = cron_entries(c, body);
 	cJSON_ArrayForEach(entry, entries)
 	{
 		CLEANUP(freep) char *name = NULL;
 
-		NEED_MEMORY(asprintf(&name, "%s%s", prefix, ctl_text(entry, "name")) >= 0);
-		(void)cJSON_AddItemToArray(names, cJSON_CreateString(name));
+		if (!readable || cron_item(entry, "mode") != NULL) {
+			NEED_MEMORY(asprintf(&name, "%s%s", prefix, ctl_text(entry, "name")) >= 0);
+			(void)cJSON_AddNullToObject(names, name);
+		}
 	}
 	return entries != NULL;
 }
 
-static bool add_all_names(struct client *c, cJSON *names)
+cJSON *cron_names(struct client *c, const char *prefix, bool readable)
+{
+	CLEANUP(json_freep) cJSON *names = cJSON_CreateObject();
+
+	return add_names(c, prefix, readable, names) ? TAKE(names) : NULL;
+}
+
+/* A cluster without a named crontab may have nodes that are older than 0.6.0. */
+cJSON *cron_all_names(struct client *c)
 {
 	CLEANUP(json_freep) cJSON *dirs = cron_entries(c, cJSON_CreateObject());
-	bool is_whole = dirs != NULL && add_names(c, "", names);
+	CLEANUP(json_freep) cJSON *prefixes = cJSON_CreateObject(), *names = cJSON_CreateObject();
 	const size_t len = strlen(CRON_NAMED_DIR);
 	char prefix[CRONTAB_NAME_MAX + 2];
 	const cJSON *dir;
+	bool is_whole;
 
 	cJSON_ArrayForEach(dir, dirs)
 	{
 		const char *name = ctl_text(dir, "name");
 
-		if (is_whole && strncmp(name, CRON_NAMED_DIR, len) == 0 &&
+		if (strncmp(name, CRON_NAMED_DIR, len) == 0 &&
 			crontab_name_is_valid(name + len, strlen(name + len))) {
 			memcpy(stpcpy(prefix, name + len), "/", 2);
-			is_whole = add_names(c, prefix, names);
+			(void)cJSON_AddNullToObject(prefixes, prefix);
 		}
 	}
-	return is_whole;
-}
-
-cJSON *cron_names(struct client *c, const char *prefix)
-{
-	CLEANUP(json_freep) cJSON *names = cJSON_CreateArray();
-	const bool is_whole =
-		prefix != NULL ? add_names(c, prefix, names) : add_all_names(c, names);
-
+	is_whole = dirs != NULL && add_names(c, "", prefixes->child != NULL, names);
+	CRON_EACH (each, prefixes) {
+		is_whole = is_whole && add_names(c, each->string, true, names);
+	}
 	return is_whole ? TAKE(names) : NULL;
 }
 
@@ -195,8 +210,9 @@ static enum cron_stored try_edit(struct client *c, struct cron_edit *e, uint64_t
 		.dir_mode = dir_mode_of(e->name),
 		.after = e->after};
 	CLEANUP(answer_fini) struct answer a = {0};
-	const enum cron_stored stored =
-		record_edit(c, &edit, &a) ? stored_of(body, &a) : CRON_UNANSWERED;
+	const enum cron_stored stored = record_edit(c, &edit, &a)
+						? stored_of(e->is_quiet ? NULL : body, &a)
+						: CRON_UNANSWERED;
 
 	cJSON_Delete(body);
 	if (a.result != CALL_ANSWERED) {
@@ -216,11 +232,6 @@ enum cron_stored cron_edit(struct client *c, struct cron_edit *e)
 	while ((stored = try_edit(c, e, until_ms)) == CRON_UNANSWERED && ctl_now_ms() < until_ms) {
 	}
 	return stored;
-}
-
-char *cron_with_text(void *wanted, const char *text)
-{
-	return text != NULL && strcmp(text, wanted) == 0 ? NULL : xstrdup(wanted);
 }
 
 struct update {
@@ -254,10 +265,9 @@ enum cron_stored cron_update(struct client *c, struct cron_edit *e,
 	return stored;
 }
 
-/* The record goes last, so that a repetition finds the job. */
 enum cron_stored cron_remove(struct client *c, const char *name)
 {
-	static const char *const suffixes[] = {CRON_MARK_UNSENT, CRON_OUTPUT, CRON_RUNS, ""};
+	static const char *const suffixes[] = {CRON_JOB_SUFFIXES};
 	enum cron_stored stored = CRON_STORED;
 
 	for (size_t i = 0; i < ARRAY_SIZE(suffixes) && stored <= CRON_MISSING; i++) {

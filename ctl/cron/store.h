@@ -1,29 +1,14 @@
 /*
- * store.h - the values of `coordctl cron`. Crontabs without a name share cache/once-per-cron/.
- * A named one has cache/once-per-cron.CRONTAB/, and the names here then begin with "CRONTAB/".
- *
- *   NAME              the record of a job (record.h)
- *   NAME@runs         its last runs (history.h)
- *   NAME@output       the end of their output; only the job's user may read it
- *   @MACHINE-HASH     the jobs of a crontab without a name on one machine (enrol.c)
- *   MACHINE-HASH@copy what that machine runs now (copies.c)
- *   MACHINE-HASH@zone the time zone that it last had, in a named crontab (enrol.c)
- *   current@version   of a named crontab, and MACHINE-HASH@version: that of a machine (version.c)
- *   NAME@unsent, …    marks of problems (include/coordfs/cron.h)
- *   @changes          is written after a record has changed other than by a run. So each
- *                     `coordctl cron` waits for one value, however many jobs it has
+ * store.h - reads and writes the values of `coordctl cron`, which names.h lists.
  */
 #ifndef COORDFS_CTL_CRON_STORE_H
 #define COORDFS_CTL_CRON_STORE_H
 
+#include "ctl/cron/names.h"
 #include "ctl/cron/state.h"
 #include "ctl/http/client.h"
 #include "ctl/locks/record_edit.h"
-#include "include/coordfs/cron.h"
 
-#define CRON_RUNS "@runs"
-#define CRON_OUTPUT "@output"
-#define CRON_CHANGES "@changes"
 #define CRON_POST_TTL_S 180 /* far above the time between two posts */
 #define CRON_VERSION_BYTES 24
 
@@ -52,30 +37,26 @@ struct cron_edit {
 	const char *mode;                 /* of a new value; NULL: all may read it */
 	const char *after;                /* as in /cache/write; NULL: none */
 	uint64_t limit_ms;                /* 0: longer than an election or a restart takes */
+	bool is_quiet;                    /* a refusal gets no message */
 	char version[CRON_VERSION_BYTES]; /* is set to that of the write */
 	bool is_foreign;                  /* is set if the value is another user's */
 };
 
 enum cron_stored cron_edit(struct client *c, struct cron_edit *e);
-/* A `change` that gives the value the text `wanted`. */
-char *cron_with_text(void *wanted, const char *text);
 
 /* The same for a record. `change` says whether to write the state, which has no schedule if the job
  * is unknown. NULL: it is only read. `e` needs no `change`. */
 enum cron_stored cron_update(struct client *c, struct cron_edit *e,
 	bool (*change)(void *arg, struct cron_state *s), struct cron_state *ret_state);
 
-static inline void json_freep(cJSON **json)
-{
-	cJSON_Delete(*json);
-}
-
 /* The entries of /cache/list with this body, in an array that the caller frees. It is empty if the
  * caller may not list them. NULL: the cluster has not answered. */
 cJSON *cron_entries(struct client *c, cJSON *body);
-/* In the same way, the names of all values of the crontab with this prefix; NULL: of all crontabs.
- */
-cJSON *cron_names(struct client *c, const char *prefix);
+/* In the same way, the values of the crontab with this prefix, as the keys of an object.
+ * `readable`: only those that the caller's token may read, which needs a node of 0.6.0. */
+cJSON *cron_names(struct client *c, const char *prefix, bool readable);
+/* Those of all crontabs that the token may read. */
+cJSON *cron_all_names(struct client *c);
 /* Read a value without a message if that is refused. The caller frees the text, which may be "". */
 enum cron_stored cron_peek(struct client *c, const char *name, const char *suffix, char **ret_text);
 /* Write a private value that ends unless it is posted again. `text` NULL: remove it. The next post

@@ -5,16 +5,19 @@
  * releases the lock, so a holder that finds the job running knows that this run is lost.
  */
 #include <fcntl.h>
+#include <poll.h>
 #include <stdio.h>
 #include <unistd.h>
 
+#include "ctl/cron/hash.h"
 #include "ctl/cron/history.h"
 #include "ctl/cron/mail.h"
 #include "ctl/cron/record.h"
 #include "ctl/http/cluster_time.h"
 #include "ctl/run/signals.h"
 
-#define WAIT_MAX_S 60 /* arbitrary */
+#define WAIT_MAX_S 60  /* arbitrary */
+#define PLANNER_MS 500 /* about a round; arbitrary */
 
 struct turn {
 	struct cron_command command;
@@ -31,6 +34,16 @@ struct turn {
 static struct cron_edit edit_of(struct turn *t)
 {
 	return (struct cron_edit){t->command.job->is.name, .arg = t};
+}
+
+/* Has the planner prepared the record for this line? */
+static bool is_ready(const struct turn *t, const struct cron_state *s)
+{
+	const struct cron_service *v = t->command.service;
+
+	return s->schedule.text[0] != '\0' && !cron_has_left(s, cron_hash(v->path)) &&
+	       !cron_lacks_state(s) &&
+	       (v->tab.prefix[0] == '\0' || s->line == cron_times_of(&v->tab, t->command.job));
 }
 
 /* --- the end of a run ------------------------------------------------------------------ */
@@ -61,7 +74,7 @@ static bool end_run(void *arg, struct cron_state *s)
 	const struct turn *t = arg;
 
 	if (s->last.token != t->ended.token) {
-		return false; /* a later run has begun, or the job is retired */
+		return false; /* a later run has begun, or the job is forgotten */
 	}
 	if (s->last.result == CRON_RUNNING) {
 		s->last.status = t->ended.status;
@@ -124,8 +137,7 @@ static bool begin_run(void *arg, struct cron_state *s)
 	struct cron_gap gap;
 
 	t->runs = was_lost && s->last.token == run.token; /* an earlier try has written it */
-	if (t->runs || is_outdated(t, s) || s->schedule.text[0] == '\0' ||
-		cron_has_lost(t->command.service, s) || s->predecessor[0] != '\0') {
+	if (t->runs || is_outdated(t, s) || !is_ready(t, s) || s->awaited_token != 0) {
 		return t->runs;
 	}
 	if (was_lost) {
@@ -139,7 +151,7 @@ static bool begin_run(void *arg, struct cron_state *s)
 	memcpy(run.host, t->command.service->host, sizeof run.host);
 	t->runs = cron_begin(s, &run, cron_restored(), &gap);
 	if (gap.first != 0) {
-		history_add_gap(t->client, job->is.name, &gap);
+		history_add_gap(t->client, job->is.name, &gap, s->missed);
 	}
 	return t->runs || was_lost || gap.first != 0 || s->retry_at != retry_at;
 }
@@ -219,27 +231,38 @@ static void run(struct turn *t)
 	if (result_of(&end) != CRON_DONE && end.unsettled) {
 		t->state.last.result = result_of(&end);
 		t->state.last.status = end.status;
-		cron_notify_of_retired(m, t->client, &t->state);
+		cron_notify_of_forgotten(m, t->client, &t->state);
 	}
 }
 
-/* The wait is limited, because a job that hangs must be reported. Ends the process if the crontab
- * was read again meanwhile. false: others have kept the lock. */
-static bool take_lock(struct turn *t)
+/* A wait for a lock is limited, because a job that hangs must be reported. */
+static uint64_t wait_ms_of(const struct turn *t)
+{
+	const int64_t overdue_at = cron_overdue_at(&t->state), now = cron_now();
+
+	return (uint64_t)(overdue_at > now ? MIN(overdue_at - now, WAIT_MAX_S) : WAIT_MAX_S) * 1000;
+}
+
+static bool is_current(const struct turn *t)
 {
 	const struct cron_service *v = t->command.service;
-	const int64_t overdue_at = cron_overdue_at(&t->state), now = cron_now();
-	const int64_t wait_s = overdue_at > now ? MIN(overdue_at - now, WAIT_MAX_S) : WAIT_MAX_S;
+
+	return v->shared->edition == v->edition && cron_is_current(v, t->client, t->command.job);
+}
+
+/* Ends the process if the crontab was read again meanwhile. false: others have kept the lock. */
+static bool take_lock(struct turn *t)
+{
 	struct cron_edit edit = edit_of(t);
 	CLEANUP(answer_fini) struct answer status = {0};
 	enum cron_stored stored;
 
-	if (!cron_command_lock(&t->command, t->client, "", (uint64_t)wait_s * 1000)) {
+	if (!cron_command_lock(&t->command, t->client, "", wait_ms_of(t))) {
 		return false;
 	}
 	/* The wait may have outlasted a restore. */
-	if (!cluster_time_ask(t->client, &status) || *v->newest != v->edition ||
-		!cron_is_current(v, t->client) || signals_pending_stop() != 0) {
+	if (!cluster_time_ask(t->client, &status) || !is_current(t) ||
+		signals_pending_stop() != 0) {
 		cron_command_cancel(&t->command, t->client);
 		ctl_end(CTL_OK);
 	}
@@ -256,29 +279,42 @@ static bool take_lock(struct turn *t)
 	return true;
 }
 
-/* --- the check ------------------------------------------------------------------------- */
+/* --- the run of another job ------------------------------------------------------------ */
 
-static bool note_overdue(void *arg, struct cron_state *s)
+static bool end_lost_run(void *arg, struct cron_state *s)
 {
 	const struct turn *t = arg;
 
-	return (s->last.result == CRON_RUNNING || t->is_blocked) &&
-	       cron_note_overdue(s, cron_now());
+	if (s->last.result != CRON_RUNNING || s->last.token != t->state.awaited_token) {
+		return false;
+	}
+	cron_end(s, &t->command.job->is, CRON_LOST, cron_now());
+	history_add_run(t->client, t->state.awaited, &s->last, "", 0);
+	return true;
 }
 
-static void read_state(struct turn *t)
+/* Wait until the awaited run has ended or is lost. false: others have kept its lock. */
+static bool await_run(struct turn *t)
 {
-	struct cron_edit edit = edit_of(t);
-	enum cron_stored stored =
-		cron_enrol(t->command.service, t->client, t->command.job, false, &t->state);
+	struct cron_job other = *t->command.job;
+	struct cron_command m = {.service = t->command.service, .job = &other};
+	enum cron_stored stored;
+	struct cron_state s;
 
-	if (stored == CRON_STORED && !t->state.moved && cron_now() >= cron_overdue_at(&t->state)) {
-		stored = cron_update(t->client, &edit, note_overdue, &t->state);
+	memcpy(other.is.name, t->state.awaited, sizeof other.is.name);
+	if (!cron_command_lock(&m, t->client, "", wait_ms_of(t))) {
+		return false;
 	}
-	if (stored != CRON_STORED) {
+	stored = cron_update(
+		t->client, &(struct cron_edit){other.is.name, .arg = t}, end_lost_run, &s);
+	cron_command_cancel(&m, t->client);
+	if (stored > CRON_MISSING) {
 		ctl_end(CTL_FAILED);
 	}
+	return true;
 }
+
+/* --- the check ------------------------------------------------------------------------- */
 
 static _Noreturn void end_turn(struct turn *t, int64_t next_check)
 {
@@ -289,14 +325,54 @@ static _Noreturn void end_turn(struct turn *t, int64_t next_check)
 	ctl_end(CTL_OK);
 }
 
-/* A turn of an earlier crontab must not bring back a job that is retired. */
-static void end_if_outdated(struct turn *t)
+/* The next round of the planner asks for another turn. Until this one has ended, none begins, so a
+ * record that the planner cannot write keeps nobody busy. */
+static _Noreturn void leave_to_planner(struct turn *t)
 {
-	const struct cron_service *v = t->command.service;
+	cron_need_answer(cron_announce(t->client, t->command.job->is.name));
+	if (!t->runs) {
+		(void)poll(NULL, 0, PLANNER_MS);
+	}
+	end_turn(t, CRON_NEVER);
+}
 
-	if (*v->newest != v->edition || !cron_is_current(v, t->client)) {
+static bool check_state(void *arg, struct cron_state *s)
+{
+	const struct turn *t = arg;
+	bool has_changed;
+
+	if (!is_ready(t, s)) {
+		return false;
+	}
+	has_changed = cron_compare(s, t->command.job, t->command.service->host, false, cron_now());
+	if (s->last.result == CRON_RUNNING || t->is_blocked) {
+		has_changed |= cron_note_overdue(s, cron_now());
+	}
+	return has_changed;
+}
+
+/* Ends the turn if an edit has come between. Then no other process may have the line of a run that
+ * has just failed, so this one notifies. */
+static void read_state(struct turn *t)
+{
+	const bool has_line = is_current(t);
+	struct cron_edit edit = edit_of(t);
+
+	if (!has_line && !t->runs) {
 		end_turn(t, CRON_NEVER);
 	}
+	if (cron_update(t->client, &edit, has_line ? check_state : NULL, &t->state) >
+		CRON_MISSING) {
+		ctl_end(CTL_FAILED);
+	}
+	if (has_line && is_ready(t, &t->state)) {
+		return;
+	}
+	if (t->runs && cron_has_news(&t->state)) {
+		/* After a failure, a notifier or the reporter tries again. */
+		(void)cron_notify_now(t->command.service, t->client, t->command.job);
+	}
+	leave_to_planner(t);
 }
 
 void cron_turn(const struct cron_service *v, const struct cron_job *job)
@@ -314,18 +390,18 @@ void cron_turn(const struct cron_service *v, const struct cron_job *job)
 	if (!cluster_time_ask(t.client, &status)) {
 		ctl_end(CTL_FAILED); /* the follower reports an outage */
 	}
-	end_if_outdated(&t);
 	read_state(&t);
 	if (t.state.last.result == CRON_RUNNING) {
 		cron_notify_soon(v, job, &t.state);
 	}
 	if (cron_wake(&t.state) <= cron_now()) {
-		if (t.state.predecessor[0] != '\0') {
-			t.is_blocked = !cron_take_over(v, t.client, job, t.state.predecessor);
-		} else {
+		if (t.state.awaited_token == 0) {
 			t.is_blocked = !take_lock(&t);
+		} else if (await_run(&t)) {
+			leave_to_planner(&t);
+		} else {
+			t.is_blocked = true;
 		}
-		end_if_outdated(&t);
 		read_state(&t);
 	}
 	cron_notify_soon(v, job, &t.state);

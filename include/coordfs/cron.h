@@ -1,5 +1,5 @@
 /*
- * cron.h - the names by which nodes understand the values of `coordctl cron` (ctl/cron/store.h).
+ * cron.h - the names by which nodes understand the values of `coordctl cron` (ctl/cron/names.h).
  */
 #ifndef COORDFS_CRON_H
 #define COORDFS_CRON_H
@@ -24,5 +24,6 @@
 #define CRON_MARK_RENAMED "@renamed"
 #define CRON_MARK_UNNAMED "@unnamed"
 #define CRON_MARK_REFUSED "@refused"
+#define CRON_MARK_DROPPED "@dropped"
 
 #endif

@@ -4,6 +4,7 @@
 
 NEVER='0 0 30 2 *'
 NOTIFY='CRON_NOTIFY={ echo "$COORDFS_JOB $COORDFS_REASON" >>told; cat >>news; }'
+UNTIL_GO='touch began; until [ -e go ]; do sleep 0.1; done'
 declare -A services
 
 # Each case has a directory of its own, which is the home of its jobs, and begins without jobs.
@@ -51,6 +52,12 @@ stop() { # NODE...
 }
 
 job_is() { ctl --json cron list | jq -e -s --arg name "$1" ".[] | select(.name == \$name) | $2" >/dev/null; } # NAME CONDITION
+
+job_with() { ctl --json cron list | jq -r --arg text "$1" 'select(.command // "" | contains($text)).name' | grep .; } # TEXT of its command
+
+is_awaited() { [ "$(lock_report 1 "$1" .n_waiters)" != 0 ]; } # LOCK
+
+ticks_on() { wait_until 20 has_lines_at_least ticks $(($(wc -l <ticks) + 2)); }
 
 is_unknown() { ! ctl cron log "$1" >/dev/null; }
 

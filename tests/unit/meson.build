@@ -121,6 +121,8 @@ unit_tests = [
   ['node/took', 'io'],
   ['node/trace', 'core'],
   ['node/wire', 'core', ['-Wl,--wrap=malloc']],
+  ['input/cron_orders', 'ctl', [], ['input/cron_world.c']],
+  ['input/cron_plan', 'ctl', [], ['input/cron_world.c']],
   ['input/cron_state', 'ctl'],
   ['input/hold', 'ctl'],
   ['input/retry', 'ctl'],
@@ -209,5 +211,8 @@ foreach t : unit_tests
       (name in ['cached_check', 'process_fields', 'saved_fields', 'saved_states', 'spans'] ? [dep_fuse, dep_uv] : []))
   # Sanitizers need not repeat all of the seeds.
   test(name, exe, suite: 'unit', protocol: 'exitcode', timeout: 120,
-    env: name == 'raft_random' and get_option('b_sanitize') != 'none' ? ['RAFT_SEEDS=100'] : [])
+    env: get_option('b_sanitize') != 'none' ? ['RAFT_SEEDS=100', 'CRON_STORIES=1'] : [])
+  if name == 'cron_orders' and get_option('b_sanitize') == 'none' # only a release runs the suite 'planted'
+    test('sim_cron_orders', exe, suite: ['sim', 'planted'], env: ['CRON_STORIES=100'], timeout: 1800)
+  endif
 endforeach

@@ -1,4 +1,4 @@
-// cron.js - the jobs of `coordctl cron`, and a page for each with its last runs: see ctl/cron/store.h.
+// cron.js - the jobs of `coordctl cron`, and a page for each with its last runs: see ctl/cron/names.h.
 import {ask} from './ask.js';
 import {$, age, clusterTime, el, empty, facts, moment, name, operand, output, show, span, svg} from './dom.js';
 import {cronLink, opened} from './route.js';
@@ -46,10 +46,16 @@ function lastRun(job, record, locks) {
 }
 
 /** @param {any} run */
-const resultOf = (run) => (run.result === 'failed' ? `failed (${Number(run.status)})` : String(run.result));
+const resultOf = (run) => (run.result === 'failed' ? `failed (${Number(run.status)})` : String(run.skipped ? 'skipped' : run.result));
+
+/**
+ * Has the job a line?
+ * @param {any} record
+ */
+const isActive = (record) => record && !record.moved && (record.schedule || record.next);
 
 /** @param {any} run */
-const result = (run) => el('span', {class: ['done', 'running'].includes(run.result) ? null : 'bad'}, name(resultOf(run)));
+const result = (run) => el('span', {class: ['done', 'running', 'skipped'].includes(resultOf(run)) ? null : 'bad'}, name(resultOf(run)));
 
 /** @param {any} record */
 function health(record) {
@@ -82,10 +88,14 @@ const jobsIn = async (dir) => (await namesIn(dir)).filter((job) => !job.includes
 export async function showCronJobs() {
 	const named = (await namesIn()).filter((dir) => dir.startsWith(`${CRON_DIR}.`)).slice(0, JOBS_MAX);
 	const jobs = (await Promise.all([CRON_DIR, ...named].map(jobsIn))).flat();
-	const records = await Promise.all(jobs.slice(0, JOBS_MAX).map((/** @type {string} */ job) => read(job, 1)));
+	/** @type {any[]} */
+	const records = [];
+	for (let room = JOBS_MAX; room > 0 && records.length < jobs.length; room = JOBS_MAX - records.filter(isActive).length) {
+		records.push(...await Promise.all(jobs.slice(records.length, records.length + room).map((job) => read(job, 1))));
+	}
 	const locks = await locksFor(records);
 	const rows = records.flatMap((record, i) => {
-		if (!record || record.moved) return [];
+		if (!isActive(record)) return [];
 		const last = lastRun(jobs[i], record, locks);
 		return el('tr', {}, el('td', {class: 'text'}, el('a', {href: cronLink(jobs[i]), 'data-key': jobs[i]}, name(jobs[i]))),
 			el('td', {class: 'text optional'}, schedule(record)),
@@ -95,7 +105,7 @@ export async function showCronJobs() {
 
 	$('cron').hidden = !rows.length;
 	show('cron-list', table([['Job', 'text'], ['Schedule', 'text optional'], ['Last run', 'text'], ['Next run', 'optional'], ['State']], rows),
-		jobs.length > JOBS_MAX && el('p', {class: 'quiet'}, 'coordctl cron list has the others'));
+		jobs.length > records.length && el('p', {class: 'quiet'}, 'coordctl cron list has the others'));
 }
 
 // --- the page of a job --------------------------------------------------------------------------
@@ -140,14 +150,14 @@ export async function showCronJob() {
 	if (job !== opened('cron')) return;
 
 	show('h-cron-job', 'Cron job ', name(job));
-	if (record) {
+	if (isActive(record)) {
 		show('cron-overview', [
 			runs.length ? picture(runs) : empty('It has not run yet. This starts it now:', `coordctl cron run ${operand(job)}`),
 			facts([['State', health(record)], ['Schedule', schedule(record)], ['Next run', nextRun(record)],
 				['Last success', record.succeeded ? `${age(record.succeeded * 1000)} ago` : 'none yet'],
 				['Other times on', record.differs && el('span', {class: 'bad'}, name(String(record.differs)))]])]);
 	} else {
-		show('cron-overview', empty('There is no such job.'));
+		show('cron-overview', empty(record ? 'No crontab has this job any more.' : 'There is no such job.'));
 	}
 	$('cron-runs').hidden = !runs.length;
 	show('cron-run-list', table([['Time', 'text'], ['On', 'text optional'], ['Took', 'optional'], ['Result', 'text']],

@@ -37,13 +37,15 @@ a_wrong_line_is_named() {
 }
 
 likely_mistakes_are_named() {
-	printf '%s\n' '# max_time: 2h' '# note: none' '@daily dump | gzip' "@daily grep 'a|b' || true" '@daily root true' '@daily a' '@hourly a' >"$work/odd"
+	printf '%s\n' '# max_time: 2h' '# note: none' '@daily dump | gzip' "@daily grep 'a|b' || true" '@daily root true' '@daily a' '@hourly a' \
+		'# name: b' '@hourly /bin/a b' >"$work/odd"
 	coordctl cron --check "$work/odd" 2>"$work/said"
 	grep "line 1 sets nothing: is '# max-time:' meant" "$work/said"
 	grep "line 3 has a pipe" "$work/said"
 	grep "line 5 names a user" "$work/said"
 	grep "lines 6 and 7 have the same command" "$work/said"
-	expect_equal 4 "$(wc -l <"$work/said")" "warnings"
+	grep "line 7 has the schedule and program of line 9" "$work/said"
+	expect_equal 5 "$(wc -l <"$work/said")" "warnings"
 	printf '%s\n' '@daily root true' '@daily nobody true' >"$work/system"
 	expect_status 2 coordctl cron --check "$work/system" 2>"$work/said"
 	grep "names a user in each line" "$work/said"

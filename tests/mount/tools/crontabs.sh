@@ -15,8 +15,6 @@ jobs_are() { [ "$(ctl --json cron list | jq -r .name | sort | xargs)" = "$1" ]; 
 
 has_one_job() { [ "$(ctl ls "$1" | grep -c -v @)" = 1 ]; } # DIRECTORY
 
-ticks_on() { wait_until 20 has_lines_at_least ticks $(($(wc -l <ticks) + 2)); }
-
 # Checks L11.
 a_line_stays_one_job_through_its_name_and_its_edits() {
 	local tick='@every 1s echo $COORDFS_TIME >>ticks; touch'
@@ -52,20 +50,21 @@ the_user_decides_where_the_pause_of_an_edited_line_goes() {
 	wait_until 20 eval 'ctl cron list | grep shop/echo-'
 	name=$(ctl cron list | grep -o 'shop/echo-.*')
 	ctl cron pause "$name"
-	write crontab CRONTAB_NAME=shop "$NEVER date" "$NEVER echo purge more" '# name: kept' "$NEVER true again"
+	write crontab CRONTAB_NAME=shop "$NOTIFY" "$NEVER echo other" "$NEVER echo purge more" '# name: kept' "$NEVER true again"
 	appears 2 cron_schedule 'crontab shop on n1: a paused line was edited'
 	status_file 2 problems | jq -e 'all(.problems[]; .advice | contains(" NAME`") | not)'
-	other=$(ctl --json cron list | jq -r .name | grep shop/date-)
+	name=$(job_with purge) other=$(job_with other)
+	wait_until 10 grep "job $other is paused" news
 	job_is "$name" '.state == "paused"'
 	job_is "$other" '.state == "paused"'
 	job_is shop/kept '.state == "well"'
 	ctl cron pause "$name"
 	ctl cron resume "$other"
 	goes 2 cron_schedule
-	write crontab CRONTAB_NAME=shop '# name: purge' "$NEVER echo purge more" '# name: date' "$NEVER date"
-	wait_until 20 jobs_are "shop/date shop/purge"
+	write crontab CRONTAB_NAME=shop '# name: purge' "$NEVER echo purge more" '# name: other' "$NEVER echo other"
+	wait_until 20 jobs_are "shop/other shop/purge"
 	wait_until 10 job_is shop/purge '.state == "paused"'
-	job_is shop/date '.state == "well"'
+	job_is shop/other '.state == "well"'
 }
 
 equal_lines_are_told_apart_by_the_values_of_their_variables() {
@@ -93,7 +92,7 @@ a_name_keeps_the_pause_and_the_log() {
 	write crontab CRONTAB_NAME=shop "${job[@]}"
 	wait_until 20 is_unknown once-per-cron/backup
 	job_is shop/backup '.state == "paused"'
-	ctl cron log backup | grep saved
+	ctl cron log backup | grep '^ *saved'
 	grep -F '{cron_job="shop/backup"} 1' <(status_file 1 metrics)
 	expect_no_output "jobs of --once-per" ctl --json lock runs
 	write crontab CRONTAB_NAME=store "${job[@]}"
@@ -113,7 +112,8 @@ different_lines_with_one_name_are_a_problem_until_their_crontabs_have_names() {
 	write a CRONTAB_NAME=shop DB=shop "${job[@]}"
 	goes 3 cron_schedule
 	wait_until 20 jobs_are "dump shop/dump"
-	start dump
+	ctl cron run dump 2>said
+	grep 'write shop/dump' said
 	wait_until 10 results_are dump failed
 	rm crm
 	write b CRONTAB_NAME=crm DB=crm "${job[@]}"
@@ -164,12 +164,14 @@ a_crontab_belongs_to_one_user() {
 	cp "$BUILD/coordctl" .
 	write crontab CRONTAB_NAME=ann '# name: own' "$NEVER id -u"
 	setpriv --reuid 4711 --regid 4711 --clear-groups ./coordctl --socket "$cluster/node1/http.sock" cron --machine ann crontab &
-	wait_until 10 job_is ann/own true
+	wait_until 10 job_is ann/own .command
 	serve 2
 	appears 3 cron_schedule 'crontab on n2: another user controls its name'
 	start ann/own
 	wait_until 10 results_are ann/own "done"
 	expect_equal 4711 "$(ctl --json cron log ann/own | jq -r .output)" "the user of the run"
+	expect_equal "id -u" "$(as_user 4711 --json cron list | jq -r .command)" "the command for its user"
+	expect_equal null "$(as_user 4712 --json cron list | jq .command)" "the command for others"
 	expect_equal null "$(as_user 4712 --json cron log ann/own | jq .output)" "the output for others"
 	expect_status 125 as_user 4712 cron pause ann/own
 	expect_status 125 as_user 4712 put once-per-cron.ann/next@output x
@@ -179,13 +181,18 @@ the_rules_of_the_manual_cover_one_crontab() {
 	local -a team=(env -u COORDFS_SOCKET coordctl --url "http://127.0.0.1:$((port + 16))" --token-file "$work/team" cron)
 	begin
 	write a CRONTAB_NAME=shop '# name: own' "$NEVER true" && write b CRONTAB_NAME=shopping '# name: other' "$NEVER true"
+	write c '# name: own' "$NEVER date"
+	serve 3 c
+	wait_until 10 job_is own true
 	"${team[@]}" a &
 	serve 2 b
-	wait_until 20 jobs_are "shop/own shopping/other"
+	wait_until 20 jobs_are "own shop/own shopping/other"
 	"${team[@]}" run own
 	wait_until 10 results_are shop/own "done"
 	"${team[@]}" list | grep ' shop/own$'
+	expect_failure grep access.denied "$cluster/node1/coordd.log"
 	expect_status 125 "${team[@]}" run shopping/other
+	wait_until 10 grep access.denied "$cluster/node1/coordd.log"
 	expect_status 125 "${team[@]}" log shopping/other
 }
 
@@ -317,8 +324,8 @@ a_second_rename_finds_the_job_behind_an_unfinished_one() {
 an_abandoned_rename_does_not_bring_back_an_old_state() {
 	begin
 	write crontab CRONTAB_NAME=shop '# name: a' "$NEVER true" && cp crontab old
-	serve 1 && serve 2 old # no record is retired while the copies differ
-	wait_until 10 eval "ctl ls once-per-cron.shop | grep 'n2-.*@copy'"
+	serve 1 && serve 2 old
+	wait_until 10 eval "ctl ls once-per-cron.shop | grep 'n2-.*@version'"
 	sed -i 's/name: a/name: b/' crontab
 	start shop/b
 	wait_until 10 job_is shop/b '.last.result == "done"'
@@ -512,6 +519,7 @@ a_failure_is_told_although_its_job_has_a_new_record() {
 	wait_until 10 test -e began
 	sed -i '$s/^/#/' crontab
 	wait_until 10 is_unknown back
+	ctl cron forget back
 	sed -i '$s/^#//' crontab
 	start back # this run begins as soon as the first has ended
 	touch go

@@ -90,6 +90,8 @@ class Proxy(socketserver.ThreadingTCPServer):
             return False  # the next one is a new request
         if "@" in fields.get("key", ""):
             return False  # all services of cron change these records, so a repeat may find another state
+        if "@" in fields.get("lock_id", ""):
+            return False  # cron only probes the rules of its token
         subject = (process, path, fields.get("key"), fields.get("lock_id"))
         # A pop draws a new lease, which must not keep alive a job whose answer was lost.
         varying = VARYING | {"lease_id"} if path == "/queue/pop" else VARYING

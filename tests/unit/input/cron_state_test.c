@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "ctl/cron/pairing.h"
+#include "ctl/cron/plan/pairing.h"
 #include "ctl/cron/record.h"
 #include "include/coordfs/util.h"
 
@@ -327,8 +327,8 @@ static void a_name_that_comes_back_repeats_no_time(void **state)
 	const struct cron_job job = job_of("@daily", "UTC");
 	struct cron_state s = known(&job, MIDNIGHT - 1);
 
-	assert_true(cron_close(&s, &job.is, MIDNIGHT - 1));
-	cron_open(&s, "", MIDNIGHT + 1);
+	cron_close(&s, "b", &(struct cron_state){0});
+	cron_reopen(&s, MIDNIGHT + 1);
 	assert_true(cron_compare(&s, &job, "n1", true, MIDNIGHT + 1));
 	assert_int_equal(cron_wake(&s), MIDNIGHT + DAY);
 }
@@ -338,82 +338,61 @@ static void a_rename_ends_the_run_of_a_dead_machine(void **state)
 	struct cron_job job = job_of("@daily", "UTC");
 	struct cron_state old = known(&job, MIDNIGHT - 1), s = {0};
 
-	job.is.name[0] = 'b';
 	assert_int_equal(begin(&old, MIDNIGHT, NULL), MIDNIGHT);
-	cron_open(&s, "a", MIDNIGHT + 1);
-	assert_true(cron_close(&old, &job.is, MIDNIGHT + 1));
-	cron_inherit(&s, &old, &job, MIDNIGHT + 1);
+	cron_close(&old, "b", &s);
+	cron_inherit(&s, "b", &old, "a");
+	end(&old, &job, CRON_LOST, MIDNIGHT + 1);
+	cron_end_wait(&s, "b", &job.is, &old);
+	assert_string_equal(told(&s), "failed");
 	assert_int_equal(s.last.result, CRON_LOST);
 	assert_int_equal(begin(&s, MIDNIGHT + 2, NULL), 0);
 	assert_int_equal(begin(&s, MIDNIGHT + DAY, NULL), MIDNIGHT + DAY);
 }
 
-static void a_cycle_of_unfinished_renames_keeps_the_state(void **state)
-{
-	struct cron_job job = job_of("@daily", "UTC");
-	struct cron_state a = known(&job, MIDNIGHT - 1), b = {0}, c = {0};
-
-	job.is.name[0] = 'a';
-	cron_open(&b, "a", MIDNIGHT);
-	assert_true(cron_close(&a, &job.is, MIDNIGHT));
-	cron_open(&c, "b", MIDNIGHT);
-	cron_open(&a, "c", MIDNIGHT);
-	assert_true(cron_close(&c, &job.is, MIDNIGHT));
-	cron_inherit(&a, &c, &job, MIDNIGHT);
-	assert_true(cron_close(&b, &job.is, MIDNIGHT));
-	cron_inherit(&a, &b, &job, MIDNIGHT);
-	assert_int_equal(begin(&a, MIDNIGHT + 1, NULL), MIDNIGHT);
-}
-
-/* A line is four letters, one for each trait, and a blank. */
+/* A line is four letters, for its command, program, schedule and variables, and a blank. */
 static struct cron_lines lines_of(const char *text, struct cron_line *room)
 {
 	const size_t n = (strlen(text) + 1) / 5;
 
-	for (size_t i = 0; i < n * CRON_TRAITS; i++) {
-		room[i / CRON_TRAITS].traits[i % CRON_TRAITS] =
-			(unsigned char)text[i + i / CRON_TRAITS];
+	for (size_t i = 0; i < n; i++) {
+		const unsigned char *at = (const unsigned char *)text + 5 * i;
+
+		room[i] = (struct cron_line){.traits = {at[0], at[1], at[2], at[3], at[1]}};
 	}
 	return (struct cron_lines){room, n};
 }
 
-static void lines_are_paired_by_content_before_order(void **state)
+static void only_equal_commands_are_paired_by_order(void **state)
 {
-	/* The partner of each new line: A is certainly the first old one, and a by a guess. */
+	/* The partner of each new line: A is the first old one. */
 	static const char *const edits[][3] = {
 		{"xp5v xp7v", "xp7v", "B"},
 		{"xp5v xp5w", "xp5w", "B"},
 		{"xp5v", "xp9w xp5u", "-A"},
 		{"xp5v yp5v", "yp5v xp5v", "BA"},
 		{"xp5v", "xp7w", "A"},
-		{"xp5v xp7v", "xp8v xp9v", "ab"},
-		{"xp5v", "yq5v zp5v", "-a"},
-		{"xp4v xp5w", "xp5v xp6w", "ba"},
+		{"xp5v xp7v", "xp8v xp9v", "AB"},
+		{"xp5v", "yq5v zp5v", "-A"},
+		{"xp4v xp5w", "xp5v xp6w", "BA"},
 		{"xp4v xp5v", "xp5w xp4w", "BA"},
+		{"xp5v yp5v", "zp5v xp5v", "BA"},
+		{"xp5v", "yp5v zp5v", "--"},
+		{"xp5v yp5v", "zp5v", "-"},
+		{"xp5v yp5v", "zp5v up5v", "--"},
+		{"xp5v", "yq5v zp6v", "--"},
 	};
 
 	for (size_t e = 0; e < ARRAY_SIZE(edits); e++) {
 		struct cron_line before[2] = {0}, after[2] = {0};
 
-		cron_pair(lines_of(edits[e][0], before), lines_of(edits[e][1], after));
+		cron_pair(lines_of(edits[e][0], before), (struct cron_lines){0},
+			lines_of(edits[e][1], after));
 		for (size_t i = 0; i < ARRAY_SIZE(after) && edits[e][2][i] != '\0'; i++) {
-			const int first = after[i].is_certain ? 'A' : 'a';
-
-			assert_int_equal(after[i].partner != NULL
-						 ? first + (after[i].partner - before)
-						 : '-',
+			assert_int_equal(
+				after[i].partner != NULL ? 'A' + (after[i].partner - before) : '-',
 				edits[e][2][i]);
 		}
 	}
-}
-
-static void a_line_with_the_same_program_may_be_an_edit(void **state)
-{
-	struct cron_line before[1] = {0}, after[2] = {0};
-
-	cron_pair(lines_of("xp5v", before), lines_of("yp6v zq6v", after));
-	assert_true(cron_may_continue(before, &after[0]));
-	assert_false(cron_may_continue(before, &after[1]));
 }
 
 static void a_retry_passes_on_only_under_the_same_name(void **state)
@@ -421,16 +400,13 @@ static void a_retry_passes_on_only_under_the_same_name(void **state)
 	struct cron_job job = job_of("@daily", "UTC");
 	struct cron_state old = known(&job, MIDNIGHT - 1), same = {0}, other = {0};
 
-	memcpy(job.is.name, "shop/a", sizeof "shop/a");
 	job.is.retries = 1;
 	assert_int_equal(begin(&old, MIDNIGHT, NULL), MIDNIGHT);
 	end(&old, &job, CRON_FAILED, MIDNIGHT);
-	assert_true(cron_close(&old, &job.is, MIDNIGHT));
-	cron_open(&same, "a", MIDNIGHT);
-	cron_inherit(&same, &old, &job, MIDNIGHT);
+	cron_close(&old, "shop/a", &same);
+	cron_inherit(&same, "shop/a", &old, "a");
 	assert_int_equal(begin(&same, MIDNIGHT + 60, NULL), MIDNIGHT);
-	cron_open(&other, "shop/b", MIDNIGHT);
-	cron_inherit(&other, &old, &job, MIDNIGHT);
+	cron_inherit(&other, "shop/a", &old, "shop/b");
 	assert_int_equal(begin(&other, MIDNIGHT + 60, NULL), 0);
 	assert_string_equal(told(&other), "failed");
 }
@@ -547,19 +523,12 @@ static void each_time_has_one_run_or_is_in_a_gap(void **state)
 
 struct story {
 	struct life l;
-	struct cron_state renamed[3]; /* these wait for the state, each behind the one before */
-	size_t n_renamed;
+	struct cron_state closed[3]; /* the records of the names "0" to "2" that it has left */
 	bool paused;
-	bool has_new_times, has_decision; /* under one of the waiting names */
 	struct {
 		bool is_due, has_run, is_logged;
 	} seconds[STEPS * OUTAGE_MAX_S + 2];
 };
-
-static struct cron_state *newest(struct story *y)
-{
-	return y->n_renamed > 0 ? &y->renamed[y->n_renamed - 1] : &y->l.s;
-}
 
 static void pass_time(struct story *y)
 {
@@ -578,36 +547,34 @@ static void edit_line(struct story *y)
 	(void)snprintf(text, sizeof text, "@every %ds", (int)l->every_s);
 	l->job.schedule = job_of(text, "").schedule;
 	l->job.is.grace_ms = draw(l, 2) == 0 ? 1000 : 40000;
-	assert_true(cron_compare(newest(y), &l->job, "n1", true, l->now));
+	assert_true(cron_compare(&l->s, &l->job, "n1", true, l->now));
 }
 
 static void rename_line(struct story *y)
 {
 	struct life *l = &y->l;
+	char *name = l->job.is.name;
+	const char former[] = {name[0], '\0'};
+	struct cron_state *old = &y->closed[former[0] - '0'];
 
-	y->renamed[y->n_renamed++] = (struct cron_state){0};
-	cron_open(newest(y), l->job.is.name, l->now);
-	l->job.is.name[0]++;
-	assert_true(cron_compare(newest(y), &l->job, "n1", true, l->now));
-	y->has_new_times = draw(l, 2) == 0;
-	if (y->has_new_times) {
-		edit_line(y);
-	}
+	name[0] = (char)('0' + (name[0] - '0' + 1 + draw(l, 2)) % 3);
+	*old = l->s;
+	l->s = y->closed[name[0] - '0'];
+	cron_close(old, name, &l->s);
+	cron_inherit(&l->s, name, old, former);
 }
 
-static void hand_over(struct story *y)
+static void end_awaited_run(struct story *y)
 {
 	struct life *l = &y->l;
-	struct cron_state s = *newest(y);
 
-	while (y->n_renamed > 0) {
-		y->n_renamed--;
-		assert_true(cron_close(newest(y), &l->job.is, l->now));
-		cron_inherit(&s, newest(y), &l->job, l->now);
-		store(&s);
+	if (l->s.awaited_token != 0) {
+		struct cron_state *old = &y->closed[l->s.awaited[0] - '0'];
+
+		cron_end(old, &l->job.is, CRON_DONE, l->now);
+		cron_end_wait(&l->s, l->job.is.name, &l->job.is, old);
+		assert_int_equal(l->s.last.result, CRON_DONE);
 	}
-	l->s = s;
-	y->has_new_times = y->has_decision = false;
 }
 
 static void take_turn(struct story *y)
@@ -619,7 +586,7 @@ static void take_turn(struct story *y)
 	if (l->s.last.result == CRON_RUNNING) {
 		end(&l->s, &l->job, CRON_DONE, l->now);
 	}
-	hand_over(y);
+	end_awaited_run(y);
 	assert_int_equal(l->s.paused, y->paused);
 	time = begin(&l->s, l->now, &gap);
 	if (time != 0) {
@@ -636,23 +603,21 @@ static void take_turn(struct story *y)
 	}
 }
 
-/* It leaves out the further changes of a renamed job that L11 excepts. */
 static void take_step(struct story *y)
 {
 	const int64_t kind = draw(&y->l, 5);
 
-	if (kind == 0 && y->n_renamed == 0) {
+	if (kind == 0) {
 		edit_line(y);
-	} else if (kind == 1 && y->n_renamed < ARRAY_SIZE(y->renamed) && !y->has_new_times) {
+	} else if (kind == 1) {
 		rename_line(y);
-	} else if (kind == 2 && !y->has_decision) {
-		y->has_decision = y->n_renamed > 0;
+	} else if (kind == 2) {
 		y->paused = draw(&y->l, 2) == 0;
-		cron_pause(newest(y), y->paused, y->l.now);
+		cron_pause(&y->l.s, y->paused, y->l.now);
 	} else {
 		take_turn(y);
 	}
-	store(newest(y));
+	store(&y->l.s);
 }
 
 /* Checks L11. */
@@ -688,9 +653,7 @@ int main(void)
 		cmocka_unit_test(a_clock_that_was_far_ahead_puts_no_job_to_sleep),
 		cmocka_unit_test(a_name_that_comes_back_repeats_no_time),
 		cmocka_unit_test(a_rename_ends_the_run_of_a_dead_machine),
-		cmocka_unit_test(a_cycle_of_unfinished_renames_keeps_the_state),
-		cmocka_unit_test(lines_are_paired_by_content_before_order),
-		cmocka_unit_test(a_line_with_the_same_program_may_be_an_edit),
+		cmocka_unit_test(only_equal_commands_are_paired_by_order),
 		cmocka_unit_test(a_retry_passes_on_only_under_the_same_name),
 		cmocka_unit_test(an_edit_of_the_schedule_hides_no_time),
 		cmocka_unit_test(a_pause_hides_no_earlier_time),

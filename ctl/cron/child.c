@@ -1,0 +1,91 @@
+/*
+ * child.c - what all children of `coordctl cron FILE` need: the time, their job, and the way back
+ * to the first process.
+ */
+#include <stdarg.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "ctl/cron/service.h"
+#include "ctl/http/cluster_time.h"
+
+int64_t cron_now(void)
+{
+	return (int64_t)(cluster_time_ms() / 1000);
+}
+
+int64_t cron_restored(void)
+{
+	return (int64_t)(cluster_time_restored_ms() / 1000);
+}
+
+static void send_wish(const struct cron_service *v, size_t task, int64_t time)
+{
+	const uint64_t now_ms = cluster_time_ms();
+	struct cron_wish wish;
+
+	memset(&wish, 0, sizeof wish);
+	wish.pid = getpid();
+	wish.edition = v->edition;
+	wish.task = task;
+	wish.at_ms = UINT64_MAX;
+	if (time != CRON_NEVER) {
+		wish.at_ms = ctl_now_ms() + MAX((uint64_t)time * 1000, now_ms) - now_ms;
+	}
+	(void)!write(v->wishes, &wish, sizeof wish); /* fails only if nobody reads it any more */
+}
+
+void cron_wish(const struct cron_service *v, const struct cron_job *job, int64_t time)
+{
+	send_wish(v, (size_t)(job - v->tab.jobs), time);
+}
+
+void cron_wish_notifier(const struct cron_service *v, const struct cron_job *job, int64_t time)
+{
+	send_wish(v, v->tab.n_jobs + (size_t)(job - v->tab.jobs), time);
+}
+
+void cron_need_answer(enum cron_stored stored)
+{
+	if (stored == CRON_UNANSWERED) {
+		ctl_end(CTL_FAILED);
+	}
+}
+
+void cron_say(const char *name, const char *fmt, ...)
+{
+	char text[1024];
+	va_list ap;
+
+	va_start(ap, fmt);
+	(void)vsnprintf(text, sizeof text, fmt, ap);
+	va_end(ap);
+	(void)fprintf(stderr, "coordctl: job %s: %s\n", name, text);
+}
+
+bool cron_is_current(const struct cron_service *v, struct client *c, const struct cron_job *job)
+{
+	static bool has_name;
+	const int line = (int)(job - v->tab.jobs);
+	CLEANUP(json_freep) cJSON *current = NULL;
+	CLEANUP(freep) char *text = NULL;
+	char key[CRON_KEY_BYTES];
+	const char *name;
+
+	if (v->tab.prefix[0] == '\0') {
+		return true;
+	}
+	(void)snprintf(key, sizeof key, "%s" CRON_CURRENT, v->tab.prefix);
+	if (cron_peek(c, key, NULL, &text) > CRON_MISSING) {
+		ctl_end(CTL_FAILED);
+	}
+	current = cJSON_Parse(text);
+	name = cJSON_GetStringValue(cJSON_GetArrayItem(cron_item(current, "names"), line));
+	if (ctl_number(current, "version") != v->version || name == NULL ||
+		(has_name && strcmp(name, job->is.name) != 0)) {
+		return false;
+	}
+	(void)snprintf(v->tab.jobs[line].is.name, sizeof job->is.name, "%s", name);
+	has_name = true;
+	return true;
+}

@@ -1,0 +1,162 @@
+#!/usr/bin/env bash
+# cron_edits.sh - what deploys do to the jobs of `coordctl cron`, and what the user is told. The unit tests cron_plan and
+# cron_orders have the rules in full.
+# shellcheck disable=SC2016 # the shells of the jobs expand the variables
+
+# shellcheck source=tests/lib/cluster.sh
+. "$(dirname "$0")/../../lib/cluster.sh"
+# shellcheck source=tests/lib/ctl.sh
+. "$SOURCE/tests/lib/ctl.sh"
+# shellcheck source=tests/lib/problems.sh
+. "$SOURCE/tests/lib/problems.sh"
+# shellcheck source=tests/lib/cron.sh
+. "$SOURCE/tests/lib/cron.sh"
+
+new_lines_wait_for_the_run_of_a_similar_one() {
+	local old new
+	begin
+	write crontab CRONTAB_NAME=shop "$NOTIFY" "$NEVER $UNTIL_GO; echo old >>runs; false"
+	serve 1
+	wait_until 10 job_with old
+	old=$(job_with old)
+	start "$old"
+	wait_until 10 test -e began
+	write crontab CRONTAB_NAME=shop "$NOTIFY" "$NEVER touch pinged" "$NEVER touch x; echo new >>runs"
+	wait_until 10 job_with new
+	new=$(job_with new)
+	start "$new"
+	wait_until 10 is_awaited "cron.${old/\//.}"
+	touch go
+	wait_until 10 results_are "$new" "done"
+	lines_are runs "old new"
+	wait_until 10 grep -x "$old failed" told
+}
+
+# Checks L11.
+a_job_is_renamed_twice_during_a_run_that_is_lost() {
+	local name
+	begin
+	write a CRONTAB_NAME=shop "$NOTIFY" '# name: first' "$NEVER $UNTIL_GO"
+	serve 1 a
+	start shop/first
+	wait_until 10 test -e began
+	for name in second third; do
+		write b CRONTAB_NAME=shop "$NOTIFY" "# name: $name" "$NEVER $UNTIL_GO"
+		[ $name = third ] || serve 2 b
+		wait_until 10 job_is shop/$name true
+	done
+	wait_until 10 is_awaited cron.shop.first
+	ctl lock break cron.shop.first
+	wait_until 30 grep -x 'shop/third failed' told
+	touch go
+	start third
+	wait_until 10 results_are third "lost done"
+}
+
+a_failure_is_told_by_a_machine_that_is_outdated_meanwhile() {
+	begin
+	write a CRONTAB_NAME=shop "$NOTIFY" '# name: save' "$NEVER $UNTIL_GO; false"
+	write b CRONTAB_NAME=shop
+	serve 1 a
+	start shop/save
+	wait_until 10 test -e began
+	serve 2 b
+	wait_until 10 is_unknown shop/save
+	touch go
+	wait_until 10 grep -x 'shop/save failed' told
+}
+
+a_job_returns_with_its_line() {
+	begin
+	write crontab CRONTAB_NAME=shop "$NOTIFY" '# name: send' "$NEVER true"
+	serve 1
+	start shop/send
+	wait_until 10 job_is shop/send '.last.result == "done"'
+	ctl cron pause send
+	sed -i '$s/^/#/' crontab
+	appears 2 cron_schedule 'crontab shop on n1: a line has gone'
+	wait_until 10 grep 'paused job shop/send has gone' news
+	expect_no_output "listed jobs" ctl --json cron list
+	expect_failure grep shop/send <(status_file 1 metrics)
+	expect_status 1 ctl cron run send
+	expect_status 1 ctl cron log send >entries
+	grep ' done$' entries
+	sed -i '$s/^#//' crontab
+	wait_until 10 job_is shop/send '.state == "paused"'
+	results_are send "done"
+	goes 2 cron_schedule
+}
+
+# Checks L24.
+the_others_go_on_when_a_canary_leaves() {
+	begin
+	write a CRONTAB_NAME=shop "$NOTIFY" '# name: save' "$NEVER touch stable"
+	sed s/stable/canary/ a >b
+	serve 1 a
+	wait_until 10 job_with stable
+	serve 2 b
+	wait_until 10 job_with canary
+	stop 2
+	start save
+	wait_until 40 test -e stable
+	wait_until 10 grep 'goes on with an older version' news
+	job_with stable
+	serve 2 b
+	wait_until 10 job_with canary
+}
+
+a_name_that_is_refused_is_told_and_can_be_taken_back() {
+	begin
+	write crontab "$NOTIFY" '# name: save' "$NEVER true"
+	env -u COORDFS_SOCKET coordctl --url "http://127.0.0.1:$((port + 16))" --token-file "$work/token" cron crontab &
+	services[1]=$!
+	wait_until 10 job_is save true
+	sed -i 1iCRONTAB_NAME=shop crontab
+	wait_until 10 grep 'no rule that allows.*locks/cron.shop.' news
+	sed -i s/=shop/=store/ crontab
+	wait_until 10 grep 'no rule that allows.*cache/once-per-cron.store' news
+	sed -i 1d crontab
+	start save
+	wait_until 10 results_are save "done"
+	goes 2 cron_schedule
+	stop 1
+}
+
+a_wrong_file_is_told() {
+	begin
+	write crontab "$NOTIFY" "$NEVER true"
+	serve 1
+	wait_until 10 job_with true
+	write crontab "$NOTIFY" '61 * * * * true'
+	wait_until 10 grep 'last edit is refused.*line 3' news
+	stop 1
+	rm told
+	expect_status 2 ctl cron crontab
+	expect_status 2 ctl cron crontab
+	lines_are told "$PWD/crontab missed"
+}
+
+times_that_a_later_run_makes_up_for_are_skipped() {
+	begin
+	write crontab "$NOTIFY" '# name: slow' "@every 1s $UNTIL_GO; rm go"
+	serve 1
+	wait_until 20 job_is slow '.last and .next + 2 < now'
+	touch go
+	wait_until 10 results_are slow '.*done missed running'
+	ctl cron log slow >entries
+	grep ' skipped until ' entries
+	expect_failure grep missed entries
+	grep -Fx "Command: $UNTIL_GO; rm go" entries
+	ctl cron list | grep ' touch bega….*; rm go '
+	test ! -e told
+}
+
+(
+	umask 077
+	echo cron-0123456789abcdef >"$work/token"
+	echo "work $(<"$work/token") lock:locks/cron- write:cache/once-per-cron/ write:cache/once-per-cron.shop/ lock:locks/cron.store." >"$work/tokens"
+)
+cluster_up 3 --http-token "$work/tokens"
+run_cases new_lines_wait_for_the_run_of_a_similar_one a_job_is_renamed_twice_during_a_run_that_is_lost \
+	a_failure_is_told_by_a_machine_that_is_outdated_meanwhile a_job_returns_with_its_line the_others_go_on_when_a_canary_leaves \
+	a_name_that_is_refused_is_told_and_can_be_taken_back a_wrong_file_is_told times_that_a_later_run_makes_up_for_are_skipped

@@ -1,0 +1,290 @@
+/*
+ * cron_plan_test.c - the rules for edits of a crontab. Most cases run with and without
+ * CRONTAB_NAME.
+ */
+#include "tests/unit/input/cron_world.h"
+
+#define HOUR 3600
+#define X(arg) "@every 1h x " #arg "\n"
+#define A "# name: a\n"
+
+static struct world w;
+static const char *head; /* of each crontab */
+
+static int begin(void **state)
+{
+	w = world_new();
+	head = *state != NULL ? SHOP : "#\n";
+	return 0;
+}
+
+static int end(void **state)
+{
+	world_fini(&w);
+	return 0;
+}
+
+static void deploy(int machine, const char *lines)
+{
+	char text[1024];
+
+	(void)snprintf(text, sizeof text, "%s%s", head, lines);
+	world_load(&w, machine, text);
+	world_settle(&w);
+}
+
+static void pass(int64_t seconds)
+{
+	world_settle(&w);
+	w.now += seconds;
+	world_settle(&w);
+}
+
+/* These three are about a line of the first machine. */
+static const char *job(size_t line)
+{
+	return world_job(&w, 0, line);
+}
+
+static struct cron_state record(size_t line)
+{
+	return world_record(&w, job(line));
+}
+
+static const char *value(size_t line, const char *suffix)
+{
+	char name[2 * CRON_KEY_BYTES];
+
+	(void)snprintf(name, sizeof name, "%s%s", job(line), suffix);
+	return ctl_text(w.values, name);
+}
+
+static bool runs(int machine)
+{
+	const char *name = world_job(&w, machine, 0);
+	const struct cron_state s = world_record(&w, name != NULL ? name : "");
+
+	return cron_is_active(&s) && !s.paused;
+}
+
+/* The first line gets a log and a pause. */
+static void deploy_used(const char *lines)
+{
+	deploy(0, lines);
+	world_begin_run(&w, job(0));
+	world_end_run(&w, job(0), CRON_DONE);
+	world_pause(&w, job(0), true);
+}
+
+static void assert_used(void)
+{
+	assert_true(record(0).paused && !record(0).held);
+	assert_int_equal(record(0).notices, 0);
+	assert_int_equal(record(0).last.result, CRON_DONE);
+	assert_string_equal(value(0, CRON_RUNS), "done");
+	assert_int_equal(w.machines[0].warnings, 0);
+}
+
+static void a_program_is_the_same_in_the_directory_of_another_release(void **state)
+{
+	deploy_used("@daily /srv/41/x mail\n@hourly /srv/41/x orders\n");
+	deploy(0, "@daily /srv/42/x mail\n@hourly /srv/42/x orders\n");
+	assert_used();
+	assert_false(record(1).paused);
+	assert_string_equal(value(1, CRON_COMMAND_TEXT), "/srv/42/x orders");
+}
+
+static void a_job_is_kept_for_a_week(void **state)
+{
+	deploy_used(X(0));
+	deploy(0, "");
+	assert_int_equal(w.machines[0].warnings, 1 << CRON_WARN_DROPPED);
+	assert_int_equal(w.machines[0].n_unattended, 1);
+	pass(CRON_KEEP_S - 1);
+	assert_int_equal(w.machines[0].warnings, 0);
+	deploy(0, X(0));
+	assert_used();
+	assert_true(record(0).next > w.now);
+	deploy(0, "");
+	pass(CRON_KEEP_S);
+	CRON_EACH (each, w.values) {
+		assert_null(strstr(each->string, "x-"));
+		assert_null(strstr(each->valuestring, "x-"));
+	}
+}
+
+static void a_pause_passes_to_similar_lines_once(void **state)
+{
+	deploy_used(X(0) X(old));
+	deploy(0, X(1) X(2) X(old) "@daily x 3\n@every 1h y\n");
+	for (size_t line = 0; line < 5; line++) {
+		assert_int_equal(record(line).paused, line < 2);
+		assert_int_equal(record(line).notices, line < 2 ? CRON_NOTICE_HELD : 0);
+		assert_string_equal(value(line, CRON_RUNS), "");
+		world_pause(&w, job(line), false);
+	}
+	assert_int_equal(w.machines[0].warnings, 1 << CRON_WARN_HELD);
+	deploy(0, X(4) X(5));
+	assert_false(record(0).paused || record(1).paused);
+}
+
+static void a_new_line_waits_for_each_similar_run(void **state)
+{
+	deploy(0, X(0) X(1));
+	world_begin_run(&w, job(0));
+	world_begin_run(&w, job(1));
+	deploy(0, X(2) "@every 1h y\n");
+	assert_int_equal(record(1).awaited_token, 0);
+	for (int i = 0; i < 2; i++) {
+		const struct cron_state s = record(0);
+
+		assert_int_not_equal(s.awaited_token, 0);
+		world_end_run(&w, s.awaited, CRON_FAILED);
+		pass(1);
+		assert_int_equal(w.machines[0].n_unattended, i + 1);
+	}
+	assert_int_equal(record(0).awaited_token, 0);
+	assert_int_equal(record(0).health, CRON_WELL);
+}
+
+/* Checks L11. */
+static void a_due_time_is_taken_over_or_reported(void **state)
+{
+	deploy(0, X(0));
+	w.now += HOUR;
+	deploy(0, X(1));
+	assert_int_equal(record(0).next, START - 1 + HOUR);
+	assert_int_equal(w.machines[0].warnings, 0);
+	deploy(0, X(2) X(3));
+	assert_int_equal(record(0).next, START - 1 + HOUR + HOUR);
+	assert_int_equal(w.machines[0].warnings, 1 << CRON_WARN_DROPPED);
+	assert_int_equal(w.machines[0].n_unattended, 1);
+}
+
+/* Checks L24. */
+static void a_version_goes_with_its_last_machine_but_not_in_a_restart(void **state)
+{
+	deploy(0, X(0));
+	deploy(1, X(0));
+	deploy(1, X(1));
+	world_stop(&w, 1);
+	pass(CRON_RESTART_S - 1);
+	assert_false(runs(0));
+	deploy(1, X(1));
+	pass(HOUR);
+	assert_true(runs(1) && !runs(0));
+	world_stop(&w, 1);
+	pass(CRON_RESTART_S);
+	assert_true(runs(0));
+	assert_int_equal(record(0).notices, CRON_NOTICE_REVERTED);
+	assert_int_equal(record(0).next, START - 1 + HOUR);
+	assert_int_equal(w.machines[0].warnings, 0);
+	deploy(1, X(1));
+	assert_true(runs(0) != runs(1));
+}
+
+static void the_newest_version_of_a_running_machine_is_current(void **state)
+{
+	deploy(0, X(0));
+	deploy(1, X(1));
+	deploy(2, X(2));
+	world_stop(&w, 2);
+	pass(CRON_RESTART_S);
+	assert_true(runs(1) && !runs(0));
+	deploy(2, X(2));
+	assert_true(runs(2) && !runs(1));
+	deploy(0, X(0));
+	assert_true(runs(2) && !runs(0));
+}
+
+static void an_edit_takes_no_job_from_a_different_crontab(void **state)
+{
+	w.machines[1].path = "/other";
+	deploy(1, X(0));
+	deploy(2, "@daily y 0\n@daily z\n");
+	deploy(0, X(0) "@daily y 0\n");
+	deploy(0, X(1) "@daily y 1\n");
+	assert_true(runs(0) && runs(1) && runs(2));
+}
+
+static void an_old_command_can_return_beside_its_edit(void **state)
+{
+	deploy(0, X(0));
+	deploy(0, X(1));
+	deploy(0, X(0) X(1));
+	assert_true(runs(0) && !record(1).paused);
+}
+
+static void a_crontab_without_a_name_is_edited_in_a_full_store(void **state)
+{
+	deploy_used(X(0) X(1) X(2) X(3) X(4) X(5));
+	w.longest = 512;
+	deploy(0, X(6) X(1) X(2) X(3) X(4) X(5));
+	assert_used();
+	deploy(0, X(7) X(1) X(2) X(3) X(4) X(5));
+	assert_used();
+	deploy(0, X(0) X(1) X(2) X(3) X(4) X(5));
+	assert_used();
+}
+
+static void a_crontab_without_a_name_touches_no_named_job(void **state)
+{
+	deploy(0, A X(0));
+	world_put(&w, "n1-10ee626f" CRON_LINES,
+		"{\"jobs\":{\"b\":[]},\"predecessors\":{\"b\":\"shop/a\"}}");
+	head = "";
+	deploy(1, X(1));
+	assert_non_null(strstr(ctl_text(w.values, "n1-10ee626f" CRON_LINES), "x-"));
+	assert_null(cron_item(w.values, "b"));
+}
+
+/* In 0.6.0, a new name waits for the state, and may have been renamed again, also in a cycle. */
+static void unfinished_renames_of_0_6_0_are_finished(void **state)
+{
+	struct cron_state first;
+
+	deploy_used(A X(0));
+	first = record(0);
+	first.was_paused = true;
+	first.paused = false;
+	memcpy(first.predecessor, "shop/c", sizeof "shop/c");
+	world_save(&w, "shop/a", &first);
+	world_put(&w, "shop/b", "\n{\"from\":1,\"predecessor\":\"shop/a\"}");
+	world_put(&w, "shop/c", "\n{\"from\":1,\"predecessor\":\"shop/b\"}");
+	pass(1);
+	assert_used();
+
+	world_pause(&w, "shop/a", false);
+	first = record(0);
+	world_save(&w, "shop/c", &first);
+	world_put(&w, "shop/b",
+		"\n{\"from\":1,\"predecessor\":\"shop/c\",\"paused\":true,\"decided\":9}");
+	world_put(&w, "shop/a", "\n{\"from\":1,\"predecessor\":\"shop/b\"}");
+	pass(1);
+	assert_used();
+	assert_true(world_record(&w, "shop/c").moved);
+}
+
+#define UNNAMED(test) cmocka_unit_test_setup_teardown(test, begin, end)
+#define NAMED(test) cmocka_unit_test_prestate_setup_teardown(test, begin, end, &w)
+#define BOTH(test) NAMED(test), UNNAMED(test)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		BOTH(a_program_is_the_same_in_the_directory_of_another_release),
+		BOTH(a_job_is_kept_for_a_week),
+		BOTH(a_pause_passes_to_similar_lines_once),
+		BOTH(a_new_line_waits_for_each_similar_run),
+		BOTH(a_due_time_is_taken_over_or_reported),
+		BOTH(a_version_goes_with_its_last_machine_but_not_in_a_restart),
+		BOTH(an_old_command_can_return_beside_its_edit),
+		NAMED(the_newest_version_of_a_running_machine_is_current),
+		NAMED(a_crontab_without_a_name_touches_no_named_job),
+		NAMED(unfinished_renames_of_0_6_0_are_finished),
+		UNNAMED(an_edit_takes_no_job_from_a_different_crontab),
+		UNNAMED(a_crontab_without_a_name_is_edited_in_a_full_store),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
