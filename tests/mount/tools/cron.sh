@@ -47,6 +47,9 @@ a_job_gets_what_cron_gives_it() {
 	expect_no_output "jobs of --once-per" ctl --json lock runs
 }
 
+# Until the record has a notification, a stop makes another machine repeat it.
+has_told() { [ "$(ctl get "once-per-cron/$1" | tail -n 1 | jq -r '.told // "well"')" = "$2" ]; } # NAME REASON
+
 a_failure_is_told_once_and_so_is_its_end() {
 	begin
 	write crontab "$NOTIFY" '# name: backup' '# retries: 1' '# retry-delay: 1s' "$NEVER test -e well || { echo no database; exit 3; }"
@@ -62,6 +65,7 @@ a_failure_is_told_once_and_so_is_its_end() {
 	start once-per-cron/backup
 	wait_until 10 grep 'backup is well again' news
 	goes 2 cron_job
+	wait_until 10 has_told backup well
 	stop 1 2 3
 	lines_are told "backup failed backup well"
 	becomes_well 1
@@ -89,34 +93,30 @@ a_run_whose_machine_dies_is_repeated() {
 	expect_equal "3 1" "$(cut -d ' ' -f 1 runs | sort -u | wc -l) $(cut -d ' ' -f 2 runs | sort -u | wc -l)" "machines and times"
 }
 
-# Prints a number of seconds of which a multiple comes soon, and the next one only after the case.
-rare_and_soon() {
-	local soon=$((EPOCHSECONDS + 3 + SLOW / 3)) every
-
-	for (( ; ; soon++)); do
-		for ((every = 600; every < 20000; every++)); do
-			((soon % every != 0)) || break 2
-		done
-	done
-	echo "$every"
+# As if the job's record had been written a day ago.
+age_by_a_day() { # NAME
+	local record
+	record=$(ctl get "once-per-cron/$1")
+	ctl put "once-per-cron/$1" "$(head -n 1 <<<"$record" && tail -n 1 <<<"$record" | jq -c '(.from, .next, .due) -= 86400')"
 }
 
-# The job has never run.
+# The jobs have never run. Their time has just passed when the service starts, so no run races with its stop.
 # Checks L11.
 a_miss_is_noticed_while_nothing_runs() {
-	local every
+	local daily
 	begin
-	every=$(set +x && rare_and_soon)
-	write crontab "$NOTIFY" '# name: missed' '# grace: 1s' "@every ${every}s touch wrong" '# name: late' "@every ${every}s echo >>made-up"
+	daily=$(date -u -d '1 minute ago' '+%-M %-H * * *')
+	write crontab CRON_TZ=UTC "$NOTIFY" '# name: missed' '# grace: 1s' "$daily touch wrong" '# name: late' '# grace: 1d' "$daily echo >>made-up"
 	serve 1
 	wait_until 10 job_is late .next
 	stop 1
-	job_is late '.last == null' || skip "too slow a machine"
+	age_by_a_day missed && age_by_a_day late
 	appears 2 cron_job 'cron job missed: it has missed its time'
 	job_is missed '.state == "missed"'
 	serve 2 && serve 3
 	wait_until 10 grep 'missed has missed its time' news
 	wait_until 10 results_are late "done"
+	wait_until 10 has_told missed missed
 	stop 2 3
 	lines_are told "missed missed"
 	expect_equal "missed 1" "$(results missed) $(wc -l <made-up)" "the log, and the runs of the other job"
@@ -232,7 +232,7 @@ a_job_belongs_to_its_user() {
 	"${as_nobody[@]}" ./coordctl --socket "$cluster/node1/http.sock" cron log own >entries
 	expect_failure grep secret entries
 	ctl cron pause own
-	ctl cron log own | grep secret
+	ctl cron log own | grep '^ *secret'
 	ctl cron resume own
 	job_is own '.state == "well"'
 }
