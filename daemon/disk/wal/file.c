@@ -152,7 +152,17 @@ int wal_file_write(
 int wal_file_write_durable(
 	const struct wal_file *f, const void *buf, size_t len, uint64_t offset, struct wal_error *e)
 {
-	return write_all(f, buf, len, offset, RWF_DSYNC, e);
+	struct wal_error first;
+	int rc = write_all(f, buf, len, offset, RWF_DSYNC, &first);
+
+	if (rc == -EOPNOTSUPP) { /* gVisor refuses the flag, before it writes anything */
+		rc = wal_file_write(f, buf, len, offset, e);
+		return rc < 0 ? rc : wal_file_sync(f, e);
+	}
+	if (rc < 0) {
+		*e = first;
+	}
+	return rc;
 }
 
 void wal_file_bypass_cache(const struct wal_file *f)

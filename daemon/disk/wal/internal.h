@@ -71,7 +71,8 @@ int wal_file_write(const struct wal_file *f, const void *buf, size_t len, uint64
 /* From now on, writes and reads of `f` bypass the page cache, if the file system can do that:
  * buffers, offsets and lengths must be multiples of WAL_BLOCK_BYTES. */
 void wal_file_bypass_cache(const struct wal_file *f);
-/* The data is durable on return (RWF_DSYNC). Never retried: an error is final. */
+/* The data is durable on return: by RWF_DSYNC, or by fdatasync(2) if the kernel lacks that flag.
+ * Never retried: an error is final. */
 int wal_file_write_durable(const struct wal_file *f, const void *buf, size_t len, uint64_t offset,
 	struct wal_error *e);
 int wal_file_zero(const struct wal_file *f, uint64_t from, uint64_t to, struct wal_error *e);

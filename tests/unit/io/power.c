@@ -4,6 +4,7 @@
 #include "tests/unit/io/power.h"
 
 #include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
 #include <pthread.h>
@@ -178,6 +179,8 @@ int fdatasync(int fd)
 	return sync_all(fd);
 }
 
+bool power_refuses_dsync;
+
 ssize_t pwritev2(int fd, const struct iovec *iov, int n, off_t offset, int flags)
 {
 	size_t write = SIZE_MAX;
@@ -185,6 +188,10 @@ ssize_t pwritev2(int fd, const struct iovec *iov, int n, off_t offset, int flags
 	ssize_t rc;
 
 	ASSERT(n == 1);
+	if (power_refuses_dsync && (flags & RWF_DSYNC) != 0) {
+		errno = EOPNOTSUPP;
+		return -1;
+	}
 	(void)pthread_mutex_lock(&mutex);
 	if (file_of(fd, &file)) {
 		write = write_add(file, iov->iov_base, iov->iov_len, (uint64_t)offset);

@@ -9,7 +9,11 @@
 #ifndef COORDFS_TESTS_POWER_H
 #define COORDFS_TESTS_POWER_H
 
+#include <stdbool.h>
 #include <stdint.h>
+
+/* Writes with RWF_DSYNC fail, as in gVisor. Change it only while nothing writes. */
+extern bool power_refuses_dsync;
 
 /* Record `dir` and its subdirectories from now on. Their present contents are durable. */
 void power_record(const char *dir);

@@ -370,6 +370,7 @@ static void everything_reported_survives_a_power_cut(void **state)
 	for (unsigned i = 0; i < LIVES; i++) {
 		uint64_t end;
 
+		power_refuses_dsync = i % 3 == 2;
 		power_record(l->dir);
 		open_log(l, l->dir, false);
 		begin(l);
