@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # mount-cluster.sh - runs a cluster of coordfs nodes on this machine, each with its own mount point where that is possible.
 #
-# All state is in one directory, so the script can be called again at any time and by any user:
+# All state is in one directory, so the script can be called again at any time, by its owner or root:
 # DIR/config has the settings of the first `up`, and DIR/nodeN/coordd.pid the pid of each node. The
 # script signals a pid only if /proc shows that it is the coordd of this directory, because the system
 # may have given the number to another process.
@@ -98,6 +98,7 @@ usage_error() {
 
 # --- options and settings ---------------------------------------------------------------------
 
+arguments="" # quoted, each after a space
 verb=""
 has_verb=false
 node=""
@@ -132,6 +133,7 @@ parse_word() {
 }
 
 parse_options() {
+	[ $# = 0 ] || printf -v arguments ' %q' "$@"
 	while [ $# -gt 0 ]; do
 		case $1 in
 		-h | --help)
@@ -562,6 +564,16 @@ await_ready() {
 	done
 }
 
+# wait_while COMPLAINT COMMAND...: waits until the command fails.
+wait_while() {
+	local end=$((SECONDS + READY_LIMIT_S))
+
+	while "${@:2}" >/dev/null; do
+		[ "$SECONDS" -lt "$end" ] || die "$1 after $READY_LIMIT_S s"
+		sleep 0.01
+	done
+}
+
 # await_end PID: waits until a process that is ending has closed its files: the user may want to unmount the disk below
 # them. Gives up after a second, as some systems never forget a process that has ended.
 await_end() {
@@ -592,6 +604,7 @@ nodes_stop() {
 			if [ "$SECONDS" -ge $STOP_LIMIT_S ]; then
 				say "node $i has not stopped after $STOP_LIMIT_S s, killing it"
 				signal_pid KILL "${pids[$i]}" "$i"
+				wait_while "node $i has not ended" is_node "${pids[$i]}" "$i"
 				SECONDS=0
 			fi
 			sleep 0.05
@@ -693,7 +706,10 @@ prepare() {
 	mkdir -p "$out"
 	# Calls for other clusters may build in the same directory.
 	(
-		flock 7
+		if ! flock -n 7; then
+			say "another mount-cluster.sh builds in $out: waiting for it"
+			flock 7
+		fi
 		if [ ! -f "$out/build.ninja" ]; then
 			say "building coordd in $out"
 			meson setup "$out" "$SOURCE" >"$dir/build.log" 2>&1 || build_failed
@@ -713,8 +729,20 @@ need_cluster() {
 	fi
 }
 
+# check_access TEST PATH...: if a path is another user's and fails the test, such as -r, says how to repeat this call as that user.
+check_access() {
+	local path owner
+
+	for path in "${@:2}"; do
+		if ! test "$1" "$path" && owner=$(stat -L -c %u "$path" 2>/dev/null) && [ "$owner" != "$EUID" ]; then
+			die "the cluster in $opt_dir belongs to another user. Run: $(sudo_to "$owner")$(this_script)$arguments"
+		fi
+	done
+}
+
 # Waits for other calls: two at once would start a node twice. The other one may take long, to install and build.
 take_turn() {
+	check_access -w "$dir/turn"
 	exec 8>"$dir/turn"
 	if ! flock -n 8; then
 		say "another mount-cluster.sh is at work in $dir: waiting for it"
@@ -836,7 +864,7 @@ count_running() {
 	local i count=0
 
 	for ((i = 1; i <= nodes; i++)); do
-		if [ "$(node_state "$i")" = running ]; then
+		if is_running "$i"; then
 			count=$((count + 1))
 		fi
 	done
@@ -852,7 +880,7 @@ do_start() {
 	fi
 	prepare
 	store_start
-	if [ "$(node_state "$node")" = running ] && ! lacks_mount "$node"; then
+	if is_running "$node" && ! lacks_mount "$node"; then
 		say "node $node is running already"
 		return
 	fi
@@ -881,17 +909,13 @@ do_restart() {
 
 do_kill() {
 	node_signal KILL "$node"
-	while node_pid "$node" >/dev/null; do
-		sleep 0.01
-	done
+	wait_while "node $node has not ended" node_pid "$node"
 	say "node $node is killed; its programs keep their locks if 'start $node' or 'up' follows within seconds"
 }
 
 do_pause() {
 	node_signal STOP "$node"
-	while [ "$(node_state "$node")" = running ]; do
-		sleep 0.01
-	done
+	wait_while "node $node has not paused" is_running "$node"
 	say "node $node is paused; calls to it wait until 'resume $node'"
 }
 
@@ -918,6 +942,8 @@ main() {
 	up) mkdir -p "$opt_dir" || die "cannot make the directory $opt_dir" ;;
 	*) [ -d "$opt_dir" ] || die "no cluster in $opt_dir; this makes one: $(own_command)" ;;
 	esac
+	check_access -x "$opt_dir"
+	[ "$verb" = logs ] || check_access -r "$opt_dir"/node*/coordd.pid # without its pid, a node would seem dead
 	dir=$(cd "$opt_dir" && pwd -P)
 	# Do this before config_load, because another call may still change the settings.
 	case $verb in

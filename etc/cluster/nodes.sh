@@ -42,6 +42,8 @@ node_state() {
 	esac
 }
 
+is_running() { [ "$(node_state "$1")" = running ]; } # N
+
 # is_mounted N: does the node have a mount? Reads the kernel's list, because access to a stale mount fails.
 is_mounted() {
 	local target
@@ -72,7 +74,7 @@ node_unmount() {
 # node_report N FILE PATH: prints a report, if the node runs and answers: this file of status/, or without mounts this path of
 # the HTTP API.
 node_report() {
-	[ "$(node_state "$1")" = running ] && ! lacks_mount "$1" || return 1
+	is_running "$1" && ! lacks_mount "$1" || return 1
 	if $mounts; then
 		timeout -k 1 $((2 * SLOW)) cat "$dir/mnt$1/status/$2" 2>/dev/null
 	else

@@ -64,7 +64,5 @@ store_stop() {
 	store_is_private && pid=$(store_pid) || return 0
 	kill -TERM "$pid"
 	kill -CONT "$pid"
-	while store_pid >/dev/null; do
-		sleep 0.02
-	done
+	wait_while "the cluster's Redis has not stopped" store_pid
 }

@@ -4,13 +4,36 @@
 
 quoted() { printf %q "$1"; }
 
+# sudo_to UID: prints the words that run a command as this user.
+sudo_to() {
+	if [ "$1" = 0 ]; then
+		echo "sudo "
+	else
+		echo "sudo -u $(quoted "$(id -nu "$1" 2>/dev/null || echo "#$1")") "
+	fi
+}
+
+# What a printed command begins with. After sudo, it is pasted by another user than the one who owns the cluster.
+if [ "${SUDO_UID:-$EUID}" = "$EUID" ] || [ "$SUDO_UID" = 0 ]; then
+	AS_OWNER=""
+else
+	AS_OWNER=$(sudo_to "$EUID")
+fi
+
+this_script() {
+	if [[ $0 == */* ]] || [ ! -e "$0" ]; then
+		quoted "$0"
+	else
+		quoted "./$0"
+	fi
+}
+
 # own_command ARGUMENT...: prints a call of this script for this cluster, which works in the present directory.
 own_command() {
-	local script=$0 where=""
+	local where=""
 
-	[[ $script == */* ]] || [ ! -e "$script" ] || script=./$script
 	[ "$opt_dir" = ./cluster ] || where=" --dir $(quoted "$opt_dir")"
-	say "$(quoted "$script")${*:+ $*}$where"
+	say "$AS_OWNER$(this_script)${*:+ $*}$where"
 }
 
 # coordctl_command N: prints the words that run coordctl at node N.
@@ -18,7 +41,7 @@ coordctl_command() {
 	local coordctl
 
 	coordctl=$(find_coordctl)
-	say "$(quoted "${coordctl/#"$PWD"\//./}") --socket $(quoted "$opt_dir/node$1/http.sock")"
+	say "$AS_OWNER$(quoted "${coordctl/#"$PWD"\//./}") --socket $(quoted "$opt_dir/node$1/http.sock")"
 }
 
 welcome_with_mounts() {
@@ -42,10 +65,10 @@ welcome_with_mounts() {
 	cat <<-TEXT
 
 		Try next, in two terminals:
-		  flock $first/locks/build sh -c 'echo mine; sleep 5'
-		  flock $second/locks/build echo 'mine now'
+		  ${AS_OWNER}flock $first/locks/build sh -c 'echo mine; sleep 5'
+		  ${AS_OWNER}flock $second/locks/build echo 'mine now'
 		and look at:
-		  jq . $first/status/locks
+		  ${AS_OWNER}jq . $first/status/locks
 	TEXT
 }
 
