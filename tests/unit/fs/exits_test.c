@@ -19,6 +19,7 @@
 #include "fs/proc/exits.h"
 #include "fs/proc/proc.h"
 #include "fs/proc/timed_call.h"
+#include "tests/unit/needs.h"
 
 #define HANGS_MS 60000
 
@@ -148,7 +149,8 @@ static void check_ends(enum exits_source source, int options)
 
 	if (exits_source(e) != source) {
 		exits_free(e);
-		skip(); /* this kernel, or this user, does not have the source */
+		skip_without(
+			source == EXITS_PIDFD ? "the exit status in a pidfd" : "process events");
 	}
 	for (size_t i = 0; i < ARRAY_SIZE(ends) * ARRAY_SIZE(runs); i++) {
 		struct child c = {.status = ends[i % ARRAY_SIZE(ends)].status};
@@ -177,16 +179,20 @@ static void the_connector_reports_the_status_of_a_reaped_process(void **state)
 
 static void a_zombie_shows_its_status(void **state)
 {
+	need_pidfd_open();
 	check_ends(EXITS_ZOMBIES, WNOWAIT);
 }
 
 static void without_a_source_the_status_of_a_reaped_process_is_lost(void **state)
 {
-	struct exits *e = exits_new(EXITS_ZOMBIES);
+	struct exits *e;
 	struct child c = {.status = 1 << 8};
-	struct exit_watch *w = start(e, &c, alone);
+	struct exit_watch *w;
 	enum task_end end;
 
+	need_pidfd_open();
+	e = exits_new(EXITS_ZOMBIES);
+	w = start(e, &c, alone);
 	let_end(&c, 0);
 	assert_false(exit_watch_end(w, &end));
 	assert_null(exit_watch_new(e, c.tid));
@@ -216,9 +222,7 @@ static void no_events_come_without_a_watch(void **state)
 	}
 	exits_free(witness);
 	exits_free(e);
-	if (p.fd < 0) {
-		skip();
-	}
+	need(p.fd >= 0, "process events");
 }
 
 int main(void)

@@ -11,6 +11,7 @@
 
 #include "tests/unit/fs/local_file_fixture.h"
 #include "tests/unit/state/state_fixture.h"
+#include "tests/unit/needs.h"
 
 enum {
 	DESCRIPTIONS = 4,
@@ -58,11 +59,26 @@ static void assert_strangers_agree(struct state_fixture *f, const char *path)
 	}
 }
 
+static void need_conversions_of_linux(const char *path)
+{
+	const int a = open_again(path), b = open_again(path);
+	bool has_unlocked;
+
+	assert_int_equal(local(a, LOCK_SH), 0);
+	assert_int_equal(local(b, LOCK_SH), 0);
+	assert_int_equal(local(a, LOCK_EX), EWOULDBLOCK);
+	has_unlocked = local(b, LOCK_EX) == 0;
+	(void)close(a);
+	(void)close(b);
+	need(has_unlocked, "a flock(2) that unlocks before it converts");
+}
+
 static void descriptions_get_the_answers_of_the_kernel(void **state)
 {
 	static const int operations[] = {LOCK_SH, LOCK_EX, LOCK_UN};
 	const char *path = *state;
 
+	need_conversions_of_linux(path);
 	for (uint64_t first = 1; first <= SEEDS; first++) {
 		struct state_fixture *f = fixture_new(NULL, 2);
 		uint64_t seed = first;

@@ -20,6 +20,7 @@
 #include "include/coordfs/util.h"
 #include "fs/takeover/guard.h"
 #include "fs/takeover/socket.h"
+#include "tests/unit/needs.h"
 
 #define NOBODY 65534
 
@@ -97,10 +98,23 @@ static void the_next_process_gets_the_mount_and_the_journal(void **state)
 
 static void become(uid_t uid)
 {
-	if (getuid() != 0) {
-		skip();
-	}
 	assert_int_equal(seteuid(uid), 0);
+}
+
+/* gVisor answers SO_PEERCRED with the credentials of the caller. */
+static void need_two_users(void)
+{
+	struct ucred peer = {0};
+	socklen_t len = sizeof peer;
+	int pair[2];
+
+	NEED_CAPABILITY(CAP_SETUID);
+	become(NOBODY);
+	assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, pair), 0);
+	become(0);
+	assert_int_equal(getsockopt(pair[0], SOL_SOCKET, SO_PEERCRED, &peer, &len), 0);
+	assert_int_equal(close(pair[0]) | close(pair[1]), 0);
+	need(peer.uid == NOBODY, "the peer's user in SO_PEERCRED");
 }
 
 static void another_user_gets_nothing(void **state)
@@ -110,7 +124,7 @@ static void another_user_gets_nothing(void **state)
 	char byte;
 
 	(void)state;
-	become(0);
+	need_two_users();
 	listener = dir_socket_listen(dir, GUARD_SOCKET);
 	(void)snprintf(at.sun_path, sizeof(at.sun_path), "%s/guard.sock", dir);
 	become(NOBODY);
@@ -131,6 +145,7 @@ static void nothing_is_taken_from_another_user(void **state)
 	pid_t server;
 
 	(void)state;
+	need_two_users();
 	become(NOBODY);
 	listener = dir_socket_listen(dir, GUARD_SOCKET);
 	become(0);

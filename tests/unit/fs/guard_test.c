@@ -30,6 +30,7 @@
 #include "fs/takeover/signaller.h"
 #include "fs/proc/late_opens.h"
 #include "fs/proc/proc.h"
+#include "tests/unit/needs.h"
 
 #define DUE 5000
 
@@ -298,12 +299,16 @@ static void the_guard_tells_when_coordd_hangs_and_ends_with_it(void **state)
 {
 	struct fixture *f = *state;
 	struct core_task task, reused;
-	pid_t holder = start_holder(&task);
-	pid_t stranger = start_holder(&reused);
+	pid_t holder;
+	pid_t stranger;
 	pid_t guard;
 	int status, end;
-	uint32_t slot = hold(f, 0, &task);
+	uint32_t slot;
 
+	need_pidfd_open();
+	holder = start_holder(&task);
+	stranger = start_holder(&reused);
+	slot = hold(f, 0, &task);
 	reused.start--; /* the holder has ended, and its pid is used again */
 	(void)hold(f, 0, &reused);
 	f->shared->lease.guard_ms = clock_boot_ms() + 50;
@@ -336,6 +341,8 @@ static void family_start(struct family *f, int fd)
 	struct stat st;
 	pid_t pid = 0;
 
+	need_pidfd_open();
+	need_inodes_in_fdinfo();
 	assert_int_equal(fstat(fd, &st), 0);
 	f->open = (struct open_file){.dev = st.st_dev,
 		.opened_at = task_clock(),
@@ -434,9 +441,7 @@ static void family_has_no_signal(struct family *f)
 /* Docker refuses kcmp(2) to a container without SYS_PTRACE. */
 static void need_kcmp(void)
 {
-	if (syscall(SYS_kcmp, getpid(), getpid(), KCMP_VM, 0UL, 0UL) != 0) {
-		skip();
-	}
+	need(syscall(SYS_kcmp, getpid(), getpid(), KCMP_VM, 0UL, 0UL) == 0, "kcmp(2)");
 }
 
 /* The process that has opened and locked the file is gone. So is the opener of the reader. */
@@ -634,23 +639,45 @@ int mlockall(int flags)
 	return (int)syscall(SYS_mlockall, flags & ~MCL_CURRENT);
 }
 
-static void a_guard_with_a_limit_for_locked_memory_maps_a_journal(void **state)
+/* Call it in a child. */
+static void limit_locked_memory(rlim_t bytes)
 {
-	pid_t pid = fork();
+	struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
+	struct __user_cap_data_struct none[2] = {{0}};
+	struct rlimit limit;
+
+	(void)getrlimit(RLIMIT_MEMLOCK, &limit); /* cannot fail */
+	limit.rlim_cur = MIN(limit.rlim_max, bytes);
+	if (setrlimit(RLIMIT_MEMLOCK, &limit) < 0 || syscall(SYS_capset, &header, none) < 0) {
+		_exit(2);
+	}
+}
+
+/* Does a limit of 0 keep a process without capabilities from locking its future memory? */
+static bool limit_refuses_mlockall(void)
+{
+	const pid_t pid = fork();
 	int status;
 
 	if (pid == 0) {
-		struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
-		struct __user_cap_data_struct none[2] = {{0}};
-		struct rlimit limit;
+		limit_locked_memory(0);
+		_exit(mlockall(MCL_FUTURE) < 0);
+	}
+	assert_int_equal(waitpid(pid, &status, 0), pid);
+	return status != 0;
+}
+
+static void a_guard_with_a_limit_for_locked_memory_maps_a_journal(void **state)
+{
+	pid_t pid;
+	int status;
+
+	need(limit_refuses_mlockall(), "an mlockall(2) that heeds RLIMIT_MEMLOCK");
+	pid = fork();
+	if (pid == 0) {
 		struct journal *j;
 
-		(void)getrlimit(RLIMIT_MEMLOCK, &limit); /* cannot fail */
-		limit.rlim_cur = MIN(limit.rlim_max, 64u << 20);
-		if (setrlimit(RLIMIT_MEMLOCK, &limit) < 0 ||
-			syscall(SYS_capset, &header, none) < 0) {
-			_exit(2);
-		}
+		limit_locked_memory(64u << 20);
 		guard_prepare();
 		_exit(journal_create(memfd_create("journal", 0), &j) < 0);
 	}

@@ -7,6 +7,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include <fcntl.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
@@ -14,6 +15,7 @@
 
 #include "fs/proc/inode_filter.h"
 #include "fs/proc/timed_call.h"
+#include "tests/unit/needs.h"
 
 #define PROCESSES (2 * INODE_FILTER_BATCH + 7)
 
@@ -105,6 +107,8 @@ static void only_those_with_the_file_pass(void **state)
 	for (size_t first = 0; first < PROCESSES; first += 31) {
 		struct inode_filter f = {0};
 
+		need(statx(AT_FDCWD, "/", AT_NO_AUTOMOUNT, STATX_INO, &(struct statx){0}) == 0,
+			"statx(2) with AT_NO_AUTOMOUNT");
 		assert_false(inode_filter_passes(&f, &pids[first], PROCESSES - first));
 		inode_filter_add(&f, ino);
 		for (size_t n = 1; n <= PROCESSES; n++) {

@@ -12,6 +12,7 @@
 
 #include "tests/unit/fs/local_file_fixture.h"
 #include "tests/unit/state/state_fixture.h"
+#include "tests/unit/needs.h"
 
 enum {
 	PROCESSES = 3,
@@ -162,10 +163,20 @@ static void random_step(struct state_fixture *f, struct local *l, uint64_t *seed
 	assert_strangers_agree(f, l);
 }
 
+static void need_ofd_locks(const char *path)
+{
+	const int fd = open(path, O_RDWR | O_CLOEXEC);
+	const int error = call_fcntl(fd, &(struct call){F_OFD_GETLK, {.l_type = F_RDLCK}});
+
+	(void)close(fd);
+	need(error != EINVAL, "OFD locks");
+}
+
 static void processes_and_descriptions_get_the_answers_of_the_kernel(void **state)
 {
 	struct local l = {.path = *state};
 
+	need_ofd_locks(l.path);
 	for (uint64_t first = 1; first <= SEEDS; first++) {
 		struct state_fixture *f = fixture_new(NULL, 2);
 		uint64_t seed = first;

@@ -21,6 +21,7 @@
 #include "fs/takeover/saved.h"
 #include "tests/unit/node/queue_node_fixture.h"
 #include "tests/unit/random_message.h"
+#include "tests/unit/needs.h"
 
 #define JOURNALS 150
 #define TAKEOVERS 2
@@ -306,6 +307,7 @@ static void every_field_passes_through_takeovers(void **state)
 {
 	struct world *w = *state;
 
+	need_pidfd_open();
 	push(w, 1, JOB);
 	random_messages_begin(rules);
 	for (unsigned i = 0; i < JOURNALS; i++) {

@@ -15,6 +15,7 @@
 #include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
@@ -31,6 +32,7 @@
 #include "fs/proc/syscall.h"
 #include "fs/proc/task.h"
 #include "fs/proc/timed_call.h"
+#include "tests/unit/needs.h"
 
 #define LOOK_MS 60000 /* only for looks that hang: see timed_call_limit() */
 
@@ -148,7 +150,7 @@ static void who_started_later_is_somebody_else(void **state)
 static void groups_are_known(void **state)
 {
 	static const gid_t groups[] = {7, 4242, 99999};
-	size_t n = geteuid() == 0 ? ARRAY_SIZE(groups) : 0;
+	size_t n = has_capability(CAP_SETGID) ? ARRAY_SIZE(groups) : 0;
 	pid_t pid = fork();
 	int status;
 
@@ -210,6 +212,7 @@ static void a_list_of_files_is_complete_only_if_all_is_seen(void **state)
 	size_t found = 0;
 	int fds[2];
 
+	need_inodes_in_fdinfo();
 	assert_int_equal(pipe(fds), 0);
 	assert_int_equal(fstat(fds[0], &st), 0);
 	task_files_of((uint32_t)getpid(), &files);
@@ -226,10 +229,12 @@ static void a_list_of_files_is_complete_only_if_all_is_seen(void **state)
 static void a_signal_reaches_the_process_and_no_later_one(void **state)
 {
 	struct core_task task, impostor;
-	pid_t pid = start_child(NULL, NULL);
+	pid_t pid;
 	int status;
 
 	(void)state;
+	need_pidfd_open();
+	pid = start_child(NULL, NULL);
 	task_of((uint32_t)pid, &task);
 	impostor = task;
 	impostor.start++;
@@ -246,10 +251,12 @@ static void a_signal_reaches_the_process_and_no_later_one(void **state)
 static void a_signal_says_whether_its_process_was_seen(void **state)
 {
 	struct core_task task;
-	pid_t pid = start_child(NULL, NULL);
+	pid_t pid;
 	bool sure = true;
 
 	(void)state;
+	need_pidfd_open();
+	pid = start_child(NULL, NULL);
 	task_of((uint32_t)pid, &task);
 	timed_call_limit(LOOK_MS, 0);
 	assert_true(task_signal(&task, SIGCONT, &sure));
@@ -265,9 +272,11 @@ static void a_zombie_hears_nothing(void **state)
 {
 	struct core_task task;
 	siginfo_t info;
-	pid_t pid = start_child(NULL, NULL);
+	pid_t pid;
 
 	(void)state;
+	need_pidfd_open();
+	pid = start_child(NULL, NULL);
 	task_of((uint32_t)pid, &task);
 	(void)kill(pid, SIGKILL);
 	assert_int_equal(waitid(P_PID, (id_t)pid, &info, WEXITED | WNOWAIT), 0);
@@ -306,7 +315,7 @@ static pid_t start_ending(int status)
  * an opener would never be told that his lock is lost. Must run before any look. */
 static void what_cannot_be_looked_at_is_not_guessed(void **state)
 {
-	struct exits *exits = exits_new(EXITS_ZOMBIES);
+	struct exits *exits;
 	struct core_task task, seen;
 	struct exit_watch *watch;
 	enum task_end end;
@@ -315,6 +324,8 @@ static void what_cannot_be_looked_at_is_not_guessed(void **state)
 	pid_t pid;
 
 	(void)state;
+	need_pidfd_open();
+	exits = exits_new(EXITS_ZOMBIES);
 	timed_call_limit(LOOK_MS, 0);
 	pid = start_ending(1 << 8);
 	known = (uint32_t)pid;
@@ -333,6 +344,18 @@ static void what_cannot_be_looked_at_is_not_guessed(void **state)
 	exits_free(exits);
 }
 
+static void need_status_of_zombies(void)
+{
+	const pid_t pid = start_ending(1 << 8);
+	char text[1024] = "";
+	siginfo_t info;
+
+	assert_int_equal(waitid(P_PID, (id_t)pid, &info, WEXITED | WNOWAIT), 0);
+	assert_true(proc_read((uint32_t)pid, "stat", text, sizeof(text)) > 0);
+	assert_int_equal(waitpid(pid, NULL, 0), pid);
+	need(strstr(text, " 256\n") != NULL, "the exit status in /proc/PID/stat");
+}
+
 static void an_end_is_known_before_the_parent_asks(void **state)
 {
 	static const struct {
@@ -343,6 +366,7 @@ static void an_end_is_known_before_the_parent_asks(void **state)
 	size_t i;
 
 	(void)state;
+	need_status_of_zombies();
 	for (i = 0; i < ARRAY_SIZE(ends); i++) {
 		pid_t pid = start_ending(ends[i].status);
 
@@ -384,18 +408,18 @@ static void *read_without_capabilities(void *arg)
 /* The kernel shows the exit status 0 to a process that may not trace the child. */
 static void an_end_that_is_not_shown_is_no_success(void **state)
 {
-	struct unprivileged_read r = {.pid = start_ending(1 << 8)};
+	struct unprivileged_read r = {0};
 	siginfo_t info;
 	pthread_t thread;
 
 	(void)state;
+	need_status_of_zombies();
+	r.pid = start_ending(1 << 8);
 	assert_int_equal(waitid(P_PID, (id_t)r.pid, &info, WEXITED | WNOWAIT), 0);
 	assert_int_equal(pthread_create(&thread, NULL, read_without_capabilities, &r), 0);
 	assert_int_equal(pthread_join(thread, NULL), 0);
 	assert_int_equal(waitpid(r.pid, NULL, 0), r.pid);
-	if (!r.has_dropped) {
-		skip(); /* this user may see its children anyway */
-	}
+	need(r.has_dropped, "a capability to drop");
 	assert_int_equal(r.end, TASK_ENDS);
 }
 
@@ -486,6 +510,22 @@ static pid_t start_parent(void (*waits)(pid_t child), pid_t *ret_child)
 	return pid;
 }
 
+/* A sandbox may lack the file, and a security module may refuse to read it. */
+static void need_calls_of_children(void)
+{
+	const pid_t pid = start_child(NULL, NULL);
+	const int fd = open(FORMAT(64, "/proc/%d/syscall", pid), O_RDONLY | O_CLOEXEC);
+	bool is_readable = false;
+	char c;
+
+	if (fd >= 0) {
+		is_readable = read(fd, &c, 1) == 1;
+		(void)close(fd);
+	}
+	end_child(pid);
+	need(is_readable, "/proc/PID/syscall");
+}
+
 /* Wait until the process sleeps in the system call in which it will stay. */
 static void wait_for_sleep(pid_t pid)
 {
@@ -493,9 +533,11 @@ static void wait_for_sleep(pid_t pid)
 	int same = 0;
 
 	(void)snprintf(path, sizeof(path), "/proc/%d/syscall", pid);
-	while (same < 20) { /* 20 ms without a change; a wrong guess fails the test */
+	for (int ms = 0; same < 20;
+		ms++) { /* 20 ms without a change; a wrong guess fails the test */
 		FILE *f = fopen(path, "r");
 
+		assert_true(ms < LOOK_MS);
 		assert_non_null(f);
 		assert_non_null(fgets(now, sizeof(now), f));
 		(void)fclose(f);
@@ -627,6 +669,7 @@ static void who_waits_for_the_askers_end_is_blocked_with_it(void **state)
 		waits_for_one_of_two, waits_for_any_beside_a_zombie};
 
 	(void)state;
+	need_calls_of_children();
 	for (size_t i = 0; i < ARRAY_SIZE(ways); i++) {
 		struct core_blocked tasks[CORE_BLOCKED_MAX];
 		pid_t child;
@@ -646,6 +689,7 @@ static void who_may_go_on_before_it_is_not(void **state)
 		waits_for_any_of_two, waits_in_another_thread, does_something_else};
 
 	(void)state;
+	need_calls_of_children();
 	for (size_t i = 0; i < ARRAY_SIZE(ways); i++) {
 		pid_t child;
 		pid_t parent = start_parent(ways[i], &child);
@@ -720,17 +764,14 @@ static void leave_looker(void)
 static void who_may_not_be_looked_at_is_not_accused_wrongly(void **state)
 {
 	struct core_blocked tasks[CORE_BLOCKED_MAX];
-	pid_t child, other_child;
-	pid_t parent = start_parent(waits_for_it, &child);
-	pid_t other = start_parent(waits_for_any_of_two, &other_child);
+	pid_t parent, child, other, other_child;
 	size_t n;
 
 	(void)state;
-	if (geteuid() != 0) {
-		end_family(parent, child);
-		end_family(other, other_child);
-		skip();
-	}
+	NEED_CAPABILITY(CAP_SETUID);
+	need_calls_of_children();
+	parent = start_parent(waits_for_it, &child);
+	other = start_parent(waits_for_any_of_two, &other_child);
 	wait_for_sleep(parent);
 	wait_for_sleep(other);
 	leave_looker();
@@ -739,6 +780,9 @@ static void who_may_not_be_looked_at_is_not_accused_wrongly(void **state)
 	assert_true(n == 1 || (n == 2 && tasks[1].pid == (uint32_t)parent));
 	assert_int_equal(blocked_by(other_child, tasks), 1);
 	assert_int_equal(syscall(SYS_setresuid, -1, 0, -1), 0);
+	/* The change of user has cleared this. Without it and CAP_SYS_PTRACE, the next cases could
+	 * not look at their own children. */
+	assert_int_equal(prctl(PR_SET_DUMPABLE, 1), 0);
 	end_family(parent, child);
 	end_family(other, other_child);
 }
@@ -782,17 +826,16 @@ static bool shares_in_32_bits(long call, int flags)
 				 : "memory");
 		_exit(1);
 	}
-	while (!ended && strtol(text, NULL, 10) != call) {
+	for (int ms = 0; ms < LOOK_MS && !ended && strtol(text, NULL, 10) != call; ms++) {
 		ended = waitpid(pid, NULL, WNOHANG) == pid;
 		(void)proc_read((uint32_t)pid, "syscall", text, sizeof(text));
 		(void)usleep(1000);
 	}
 	shares = task_opens_to_share((uint32_t)pid);
 	assert_int_equal(unlink(path), 0);
-	if (ended) {
-		skip(); /* this kernel runs no 32-bit programs */
-	}
+	need(!ended, "32-bit system calls");
 	end_child(pid);
+	assert_int_equal(strtol(text, NULL, 10), call);
 	return shares;
 }
 
@@ -800,6 +843,7 @@ static bool shares_in_32_bits(long call, int flags)
 static void the_open_of_a_32_bit_program_is_understood(void **state)
 {
 	(void)state;
+	need_calls_of_children();
 	assert_true(shares_in_32_bits(5, O_RDONLY));
 	assert_true(shares_in_32_bits(295, O_RDONLY));
 	assert_false(shares_in_32_bits(5, O_RDONLY | O_CLOEXEC));
@@ -839,5 +883,6 @@ int main(void)
 		cmocka_unit_test(every_refusal_has_an_errno),
 	};
 
+	timed_call_limit(LOOK_MS, 16);
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -19,6 +19,7 @@
 
 #include "common/crash_log.h"
 #include "include/coordfs/util.h"
+#include "tests/unit/needs.h"
 
 #define SMALL_STACK_BYTES (1 << 20)
 #define FUNCTION_BYTES_MAX 400u /* of those that crash */
@@ -243,9 +244,7 @@ static void the_first_process_of_a_container_ends_too(void **state)
 {
 	const int status = status_of(abort_as_the_first_process_of_a_container);
 
-	if (status == W_EXITCODE(NO_NAMESPACE, 0)) {
-		skip();
-	}
+	need(status != W_EXITCODE(NO_NAMESPACE, 0), "a pid namespace of its own");
 	assert_int_equal(status, W_EXITCODE(128 + SIGABRT, 0));
 	assert_logged("test: crash: SIGABRT");
 }

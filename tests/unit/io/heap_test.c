@@ -12,6 +12,7 @@
 
 #include "include/coordfs/util.h"
 #include "daemon/server/heap.h"
+#include "tests/unit/needs.h"
 
 #define OBJECTS 32768u
 #define OBJECT_BYTES 1024u
@@ -49,7 +50,7 @@ static void freed_memory_is_given_back(void **state)
 	}
 	if (h.used_bytes < (uint64_t)OBJECTS * OBJECT_BYTES) {
 		free(objects[OBJECTS - 1]);
-		skip(); /* a sanitizer has replaced the allocator */
+		skip_without("the allocator of glibc, which a sanitizer replaces");
 	}
 	heap_tick(&h, HOUR_MS);
 	assert_true(h.used_bytes < (uint64_t)OBJECTS * OBJECT_BYTES / 8);

@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "daemon/net/peers/invite.h"
+#include "tests/unit/io/tcp_features.h"
 
 struct visit {
 	uv_work_t work;
@@ -54,6 +55,7 @@ static void a_token_opens_the_door(void **state)
 	char token[INVITE_CHARS + 1];
 	struct visit v;
 
+	need(tcp_sends_corked_data(), CORKED_DATA);
 	start(&f->nodes[1]);
 	make_token(SECRET, 60, token);
 	visit(&f->nodes[1], token, &v);
@@ -91,6 +93,7 @@ static void bad_tokens_are_refused_on_both_sides(void **state)
 	struct fixture *f = *state;
 	char token[INVITE_CHARS + 1];
 
+	need(tcp_sends_corked_data(), CORKED_DATA);
 	make_token(SECRET, -1, token);
 	assert_refused(f, token, "has expired", "/secret");
 	make_token(SECRET, 60, token);

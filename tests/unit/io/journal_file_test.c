@@ -14,6 +14,7 @@
 
 #include "include/coordfs/util.h"
 #include "daemon/supervision/journal_file.h"
+#include "tests/unit/needs.h"
 
 static char dir[64], link_path[128], file[PATH_MAX];
 
@@ -59,6 +60,7 @@ static void the_journal_stays_until_it_is_removed(void **state)
 
 static void a_missing_file_is_told_from_a_reboot(void **state)
 {
+	need_file("/proc/sys/kernel/random/boot_id");
 	assert_int_equal(unlink(file), 0);
 	expect(dir, JOURNAL_VANISHED);
 	assert_int_equal(unlink(link_path), 0);
@@ -71,6 +73,7 @@ static void a_copy_of_the_directory_leaves_the_journal_alone(void **state)
 	char copy[] = "/tmp/coordfs-journal.XXXXXX";
 	char its_link[64];
 
+	need_file("/proc/sys/kernel/random/boot_id");
 	assert_non_null(mkdtemp(copy));
 	(void)sprintf(its_link, "%s/journal", copy);
 	assert_int_equal(symlink(file, its_link), 0);
@@ -83,6 +86,7 @@ static void a_copy_of_the_directory_leaves_the_journal_alone(void **state)
 /* Any user can make a file of that name once it has vanished. */
 static void a_file_that_others_can_write_is_not_used(void **state)
 {
+	need_file("/proc/sys/kernel/random/boot_id");
 	assert_int_equal(chmod(file, 0660), 0);
 	expect(dir, JOURNAL_VANISHED);
 	assert_int_equal(chmod(file, 0600), 0);

@@ -7,6 +7,7 @@
 #include "common/libcurl.h"
 #include "daemon/net/members_http.h"
 #include "daemon/net/peers/tls.h"
+#include "tests/unit/io/tcp_features.h"
 
 /* --- asking from a thread ---------------------------------------------------------------- */
 
@@ -593,5 +594,9 @@ int main(void)
 		IN_FIXTURE(a_stranger_has_ten_seconds),
 	};
 
+	if (!tcp_sends_corked_data()) {
+		(void)puts("needs " CORKED_DATA);
+		return 77; /* meson's status for a skip */
+	}
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

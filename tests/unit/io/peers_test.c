@@ -7,6 +7,7 @@
 
 #include "daemon/net/listen.h"
 #include "daemon/net/secret.h"
+#include "tests/unit/io/tcp_features.h"
 
 /* --- frames ------------------------------------------------------------------------------ */
 
@@ -530,6 +531,7 @@ static void a_channel_ends_that_is_reset_before_all_is_read(void **state)
 	struct fixture *f = *state;
 	struct node *a = &f->nodes[1], *b = &f->nodes[2];
 
+	need(tcp_can_disconnect(), "connect(2) with AF_UNSPEC");
 	start(a);
 	start(b);
 	CONNECT_TO(a, 2);
@@ -549,6 +551,7 @@ static void a_channel_that_breaks_during_a_turn_is_renewed(void **state)
 	struct node *a = &f->nodes[1];
 	struct node *b = &f->nodes[2];
 
+	need(tcp_can_disconnect(), "connect(2) with AF_UNSPEC");
 	start(a);
 	start(b);
 	CONNECT_TO(a, 2);

@@ -14,6 +14,7 @@
 #include "daemon/supervision/standby.h"
 #include "fs/proc/task.h"
 #include "fs/takeover/holders.h"
+#include "tests/unit/needs.h"
 
 #define HOLDERS_MAX 3
 
@@ -85,6 +86,7 @@ static void begin_journal(void)
 /* Checks L6. */
 static void each_loss_is_signalled_whatever_came_before(void **state)
 {
+	need_pidfd_open();
 	(void)standby_turn(&standby);
 	begin_journal();
 	for (uint64_t round = 1; round <= ROUNDS / 20; round++) {

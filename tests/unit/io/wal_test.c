@@ -10,6 +10,7 @@
 #include <sys/uio.h>
 
 #include "tests/unit/io/wal_fixture.h"
+#include "tests/unit/needs.h"
 
 /* --- a disk that fails ---------------------------------------------------------------------- */
 
@@ -380,7 +381,7 @@ static void files_behind_the_log_are_used_again(void **state)
 	log_close(l);
 	(void)snprintf(path, sizeof(path), "%s/log/0000000001.seg", l->dir);
 	assert_int_equal(stat(path, &st), -1);
-	assert_int_equal(sh("test $(ls '%s/log' | wc -l) -le 12", l->dir), 0);
+	assert_int_equal(sh("test $(find '%s/log' -type f | wc -l) -le 12", l->dir), 0);
 	log_open(l, false);
 	assert_recovered(l, l->last, false);
 	assert_false(l->r.truncated_tail);
@@ -547,10 +548,7 @@ static void a_full_disk_is_seen_before_it_hurts(void **state)
 {
 	struct log *l = *state;
 
-	if (!mount_small(l->dir, 2048)) {
-		print_message("no tmpfs of our own: %s\n", strerror(errno));
-		skip();
-	}
+	need(mount_small(l->dir, 2048), "the right to mount a tmpfs");
 	log_open(l, true);
 	save_vote(l, 1, 1);
 	append_durably(l, 1000, 1, 100);
@@ -585,10 +583,7 @@ static void a_disk_too_small_for_a_log_refuses(void **state)
 {
 	struct log *l = *state;
 
-	if (!mount_small(l->dir, 96)) {
-		print_message("no tmpfs of our own: %s\n", strerror(errno));
-		skip();
-	}
+	need(mount_small(l->dir, 96), "the right to mount a tmpfs");
 	assert_int_equal(log_try_open(l, true), -ENOSPC);
 	assert_non_null(strstr(l->err, l->dir));
 	(void)umount2(l->dir, MNT_DETACH);
