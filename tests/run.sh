@@ -29,7 +29,8 @@ usage: tests/run.sh [long|all|release|quick|kubernetes]
 
 Installs what is missing, builds, runs the tests and prints a line for each: ok, not ok or skip. Ends with
 the names of the skipped and the failed tests, "N passed, N failed", and status 0 if none failed. What a
-test said is shown if it fails.
+test said is shown if it fails. Twice a minute, a line says what is running. A unit test that hangs is
+ended within three minutes.
 
 Without an argument, it runs the short tests. "long" runs the generated histories, the slow linters, and
 most other simulations and mount tests. It also runs the unit tests and some mount tests under sanitizers, and
@@ -159,6 +160,8 @@ report_skips() {
 
 indent() { sed 's/^/  /'; }
 
+# shellcheck source=tests/runner/progress.sh
+. tests/runner/progress.sh
 # shellcheck source=tests/runner/builds.sh
 . tests/runner/builds.sh
 # shellcheck source=tests/runner/meson.sh
@@ -211,6 +214,7 @@ cleanup() {
 	local -a tests=()
 
 	trap '' INT TERM # this takes no longer than the 10 seconds of mount_test()
+	progress_stop
 	for job in $(jobs -p); do
 		mapfile -t -O "${#tests[@]}" tests < <(pgrep -P "$job")
 		kill "$job" 2>/dev/null || true # it may have ended already
@@ -290,9 +294,9 @@ run_long() {
 	[ "${#builds[@]}" != 0 ] || return 0
 	{ [ "$STRICT" != 1 ] || idle lint "$2 $SLOW_LINTERS" ""; } &
 	linting=$!
-	idle meson_tests sim "" --wrapper "${PWD@Q}/tests/lib/idle.sh" $3 &
+	idle meson_tests sim "" --wrapper "${PWD@Q}/tests/lib/idle.sh $MESON_WRAPPER" $3 &
 	simulations=$!
-	run_histories $4
+	running histories run_histories $4
 	on_build "${builds[-1]}" run_meson unit ""
 	on_build "${builds[-1]}" run_meson fuzz ""
 	run_mount "$SUITE_JOBS" "$1"
@@ -307,9 +311,10 @@ install_for() {
 
 	# shellcheck disable=SC2207 # names of packages
 	[ "$1" = quick ] || packages+=($(deps_node) "${DEPS_TEST[@]}")
-	[[ $1 == @(quick|short|kubernetes) ]] || packages+=("${DEPS_LONG[@]}")
+	# shellcheck disable=SC2207
+	[[ $1 == @(quick|short|kubernetes) ]] || packages+=($(deps_runc) "${DEPS_LONG[@]}")
 	[ "$1" != coverage ] || packages+=("${DEPS_COVERAGE[@]}")
-	if ! deps_install "${packages[@]}"; then
+	if ! running "installing packages" deps_install "${packages[@]}"; then
 		! deps_have_apt || exit 1
 		# Other systems than Debian do not have all programs of the tests.
 		echo "going on: the tests that need these will fail or be skipped" >&2
@@ -325,7 +330,7 @@ prepare() {
 		return
 	fi
 	# shellcheck disable=SC2046 # an empty result must give no argument
-	deps_install $(deps_compiler) "${DEPS_BUILD[@]}" || exit 1
+	running "installing packages" deps_install $(deps_compiler) "${DEPS_BUILD[@]}" || exit 1
 	if [ "$1" = coverage ]; then
 		install_for coverage
 		build_start coverage
@@ -370,6 +375,7 @@ main() {
 		exit 2
 		;;
 	esac
+	progress_start
 	prepare "$kind"
 	if [ "$kind" = kernel ] && [ "$failed" = 0 ]; then
 		run_kernel "$name"
@@ -379,13 +385,14 @@ main() {
 	for part in "${parts[@]}"; do
 		[ "$part" = short ] || [ -z "${building[asan]:-}" ] || build_report asan
 		if [ "$part" = histories ]; then
-			run_histories "${@:2}"
+			running histories run_histories "${@:2}"
 		else
 			run "$part" "$name"
 		fi
 		[[ $part != @(short|long|release) ]] || echo "the $part tests took $((SECONDS - began)) s"
 		began=$SECONDS
 	done
+	progress_stop
 	report_skips
 	[ "$failed" = 0 ] || printf 'failed: %s\n' "${failures[@]}"
 	if [ "$skipped" != 0 ]; then

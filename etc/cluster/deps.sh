@@ -33,11 +33,11 @@ DEPS_TEST=(
 # To build the manual as a site: etc/site/build.sh.
 DEPS_SITE=(mkdocs mkdocs-material cmark-gfm mandoc)
 
-# Also needed for the long tests: the second compiler, sanitizers, slow linters, a browser, an emulator, and Debian's tools.
+# Also needed for the long tests: the second compiler, sanitizers, slow linters, a browser, an emulator, podman, and Debian's tools.
 DEPS_LONG=(
 	clang libclang-rt-dev clang-tidy shellcheck mypy eslint node-typescript
 	chromium haproxy xfsprogs btrfs-progs gnuplot-nox
-	qemu-system-x86 kmod patchelf
+	qemu-system-x86 kmod patchelf podman sudo
 	dpkg-dev debhelper lintian mmdebstrap
 	"${DEPS_SITE[@]}"
 )
@@ -51,6 +51,8 @@ DEPS_COVERAGE=(llvm) # for `tests/run.sh coverage` only
 # unasked.
 DEPS_CONTAINERS=(docker.io docker-compose mmdebstrap)
 DEPS_PODMAN=(podman podman-compose aardvark-dns crun) # if COORDFS_PODMAN asks for it
+
+DEPS_GVISOR=(runsc) # for tests/mount/tools/clean_container.sh only
 
 # For tests/mount/cluster/kubernetes.sh only, if the programs of Kubernetes are there.
 DEPS_KUBERNETES=(containerd runc containernetworking-plugins conntrack)
@@ -69,6 +71,9 @@ deps_node() {
 		echo nodejs npm
 	fi
 }
+
+# Prints the package of podman's runtime, unless the command exists already: Docker's own packages have it, and exclude Debian's.
+deps_runc() { PATH=$PATH:/usr/sbin command -v runc >/dev/null || echo runc; }
 
 # deps_missing PACKAGE...: prints the packages that are not installed, one per line. The flavours of libcurl's headers
 # exclude each other, and any of them will do.

@@ -17,6 +17,7 @@
 set -euo pipefail
 
 export LC_ALL=C.UTF-8 # tests compare messages of the system
+unset SUDO_UID        # they paste printed commands as the user who ran mount-cluster.sh
 SOURCE=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd -P)
 BUILD=$(cd "$SOURCE" && cd "${COORDFS_BUILD:-build}" && pwd -P)
 # shellcheck disable=SC2034 # for the tests
@@ -36,6 +37,8 @@ cluster=$work/cluster
 export COORDFS_COORDD=$BUILD/coordd
 export PYTHONPATH=$SOURCE/tests/lib/python${PYTHONPATH:+:$PYTHONPATH}
 failures=0
+running_file=${COORDFS_RUNNING:-/dev/null} # see tests/runner/progress.sh
+unset COORDFS_RUNNING                      # some tests run others
 
 # shellcheck source=tests/lib/watchdog.sh
 . "$SOURCE/tests/lib/watchdog.sh"
@@ -466,6 +469,7 @@ run_case() {
 	local name=$1 rc began took
 	local label=$NAME:${1//_/ }
 
+	echo "$EPOCHSECONDS mount: $label" >"$running_file"
 	rm -f "$work/notes"
 	began=$(now_ms)
 	watchdog_start

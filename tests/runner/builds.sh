@@ -38,7 +38,7 @@ build_start() {
 	{
 		local rc=0
 
-		"${@:2}" "build_$1" >"$scratch/build-$1.out" 2>&1 || rc=$?
+		running "build: $1" "${@:2}" "build_$1" >"$scratch/build-$1.out" 2>&1 || rc=$?
 		echo "$rc" >"$scratch/build-$1.rc"
 	} &
 	building[$1]=$!

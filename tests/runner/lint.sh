@@ -198,7 +198,7 @@ lint() {
 	find . -type d \( -name .git -o -path './build*' -o -path ./cluster \) -prune -o -type f -print |
 		{ grep -F -- "$2" || true; } | cut -c 3- | sort >"$scratch/lint/chosen"
 	for linter in $1; do
-		run_linter "$linter"
+		running "lint: ${linter//_/-}" run_linter "$linter"
 	done
 }
 

@@ -3,31 +3,57 @@
 # shellcheck disable=SC2154 # variables of run.sh
 
 SHORT_SIMULATIONS="sim_scenarios sim_seeds"
+UNIT_HANG_S=170 # see meson_wrapper.sh
+MESON_WRAPPER="${PWD@Q}/tests/runner/meson_wrapper.sh ${scratch@Q}/running"
+
+# report_skipped_cases LABEL TEST: cmocka passes a program that has skipped some cases. tests/unit/needs.h prints the reasons.
+report_skipped_cases() {
+	local line
+
+	[[ $2 == *"[  SKIPPED ]"* ]] || return 0
+	while read -r line; do
+		skip "$1: $line"
+	done < <(jq -r .stdout <<<"$2" | awk '
+		/^\[ RUN / { name = $NF; reason = "no reason given" }
+		/^needs / { reason = $0 }
+		/^\[  SKIPPED / && name != "" { gsub("_", " ", name); print name ": " reason }
+		/^\[(  SKIPPED |=)/ { name = "" }')
+}
 
 # report_meson BUILD LOG: prints the results from meson's log, which has one JSON object for each test. A name there is
 # "coordfs:SUITE / NAME" or, with newer versions of meson, "SUITE - coordfs:NAME".
 report_meson() {
 	local label result test
 
+	# From a pipe, bash would read each byte with a call of its own.
+	jq -r '"\(.name | sub("coordfs:"; "") | sub(" [/-] "; ": ")) (\(.duration * 10 | round / 10) s\t\(if .returncode == 124 then "TIMEOUT" else .result end)\t\(tojson)"' "$2" >"$scratch/results" ||
+		not_ok "$2 cannot be read"
 	while IFS=$'\t' read -r label result test; do
 		label+=", $1)"
 		case $result in
-		OK) ok "$label" ;;
+		OK)
+			ok "$label"
+			report_skipped_cases "$label" "$test"
+			;;
 		SKIP) skip "$label: $(jq -r '.stdout // ""' <<<"$test" | tail -n 1)" ;;
 		*)
 			jq -r '.stdout // "", .stderr // ""' <<<"$test" | tail -n 100 | indent
 			not_ok "$label: $result"
 			;;
 		esac
-	done < <(jq -r '"\(.name | sub("coordfs:"; "") | sub(" [/-] "; ": ")) (\(.duration * 10 | round / 10) s\t\(.result)\t\(tojson)"' "$2")
+	done <"$scratch/results"
 }
+
+# name_timeouts FILE: saves meson's output, and names a test that has hung without waiting for the others.
+name_timeouts() { tee "$1" | sed -u -n -E 's|^ *[0-9]+/[0-9]+ .*[ :]([^ ]+) +FAIL +([0-9]+).* exit status 124.*|\1 has not ended, and was killed after \2 s|p'; }
 
 # meson_tests SUITE NAME [OPTION...]: runs the tests on each of `builds`; meson_report prints the results. The time limits are
 # only for tests that hang: on a busy machine any test may take many times as long as usual.
 meson_tests() {
-	local build rc
+	local build rc hang_s=$UNIT_HANG_S
 	local -a names
 
+	[ "$1" != sim ] || hang_s=
 	for build in ${builds[@]+"${builds[@]}"}; do
 		names=()
 		if [ -n "$2" ]; then
@@ -37,8 +63,9 @@ meson_tests() {
 		fi
 		rm -f "$build/meson-logs/$1"*.json # meson appends the name of a wrapper
 		rc=0
-		meson test -C "$build" --no-rebuild --suite "$1" --logbase "$1" --timeout-multiplier 20 "${@:3}" \
-			${names[@]+"${names[@]}"} >"$scratch/$1-${build//\//_}.out" 2>&1 || rc=$?
+		HANG_S=$hang_s PYTHONUNBUFFERED=1 meson test -C "$build" --no-rebuild --suite "$1" --logbase "$1" --timeout-multiplier 20 \
+			--wrapper "$MESON_WRAPPER" "${@:3}" ${names[@]+"${names[@]}"} 2>&1 |
+			name_timeouts "$scratch/$1-${build//\//_}.out" || rc=$?
 		echo "$rc" >"$scratch/$1-${build//\//_}.rc"
 	done
 }

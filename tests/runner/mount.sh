@@ -36,7 +36,7 @@ mount_test() {
 	fi
 	[ -z "${4:-}" ] || sizes+=(COORDFS_ON_CLIENTS=1)
 	slow=${COORDFS_SLOW:-$slow}
-	env COORDFS_BUILD="$2" COORDFS_SLOW="$slow" COORDFS_SLOT=$((${COORDFS_SLOT:-0} + $1)) TMPDIR="$dir" \
+	env COORDFS_BUILD="$2" COORDFS_SLOW="$slow" COORDFS_SLOT=$((${COORDFS_SLOT:-0} + $1)) TMPDIR="$dir" COORDFS_RUNNING="$running_file" \
 		${sizes[@]+"${sizes[@]}"} timeout -k 10 $((600 * slow)) "$3" </dev/null >"$dir.out" 2>&1 || rc=$?
 	echo "$rc $((SECONDS - began))" >"$dir.rc"
 }
@@ -116,7 +116,7 @@ mount_start() {
 	mkdir "$scratch/mount$slot"
 	chmod a+x "$scratch/mount$slot"
 	# shellcheck disable=SC2086 # several words
-	mount_test "$slot" $1 &
+	running "mount: ${1##*/}" mount_test "$slot" $1 &
 	test[$!]="$slot $1"
 }
 
