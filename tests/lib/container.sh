@@ -1,38 +1,70 @@
 #!/usr/bin/env bash
-# container.sh [--fuse] [--empty DIR]... COMMAND... - runs a command as root with the restrictions of a container with Docker's defaults: its
-# capabilities, devices, 64 MiB of /dev/shm, a read-only /proc/sys and /sys, its own pids and network, and refused system calls.
-# With --fuse it has /dev/fuse, and still no right to mount. Files are those of this machine, except in each DIR. Needs root.
+# container.sh [--rootfs DIR] [--gvisor] [--OPTION=VALUE]... COMMAND... - runs a command in podman, with its default capabilities,
+# devices and seccomp profile. The options are those of `podman run`. Needs root, podman, and runc or, for gVisor, runsc.
+#
+# The container has no network, unless an option gives it one. Its first process is `sleep`, which reaps no orphans, as in many
+# containers for development. Without --rootfs it needs no image: it can read this machine's /usr and /etc, the sources and the
+# build COORDFS_BUILD, and has the variables COORDFS_*.
 
 set -euo pipefail
 
-[ $$ = 1 ] || exec unshare --mount --net --ipc --uts --pid --fork --kill-child --mount-proc "$0" "$@"
+SOURCE=$(cd "$(dirname "$0")/../.." && pwd -P)
 
-CAPABILITIES=-all,+audit_write,+chown,+dac_override,+fowner,+fsetid,+kill,+mknod,+net_bind_service,+net_raw
-CAPABILITIES+=,+setfcap,+setgid,+setpcap,+setuid,+sys_chroot
+# In these namespaces, podman's data and processes end with this script, even if it is killed.
+[ $$ = 1 ] || exec unshare --mount --pid --fork --kill-child --mount-proc "$0" "$@"
 
-ip link set lo up
-mount -t tmpfs -o mode=755 dev /dev
-for device in "null c 1 3" "zero c 1 5" "full c 1 7" "random c 1 8" "urandom c 1 9" "tty c 5 0" "ptmx c 5 2"; do
-	# shellcheck disable=SC2086 # four words
-	mknod -m 666 /dev/$device
-done
-if [ "$1" = --fuse ]; then
-	mknod -m 666 /dev/fuse c 10 229
+root=""
+runtime=(--runtime=runc)
+network=--network=none
+options=("--ulimit=nofile=$(ulimit -Hn)" --ulimit=nproc=16384) # podman's own limits need CAP_SYS_RESOURCE
+
+engine() {
+	podman "${runtime[@]}" --cgroup-manager=cgroupfs --events-backend=none --storage-driver=vfs --network-config-dir=/run "$@"
+}
+
+# Hides the containers of this machine. Its resolv.conf may be a link into /run.
+hide_other_containers() {
+	local resolver servers dir
+
+	resolver=$(realpath -m /etc/resolv.conf)
+	servers=$(cat /etc/resolv.conf)
+	mkdir -p /var/lib/containers
+	for dir in /run /var/lib/containers /dev/shm; do
+		mount -t tmpfs tmpfs "$dir"
+	done
+	[ -e "$resolver" ] || install -D -m 644 /dev/stdin "$resolver" <<<"$servers"
+}
+
+borrow_this_system() {
+	local build dir
+
+	build=$(cd "$SOURCE" && realpath -e "${COORDFS_BUILD:-build}")
+	root=$scratch/root
+	install -d "$root"/{,root,var}
+	install -d -m 1777 "$root"/{tmp,var/tmp} "$scratch/logs"
+	find / -maxdepth 1 -lname '*usr/*' -exec cp -P -t "$root" {} +
+	for dir in /usr /etc /var/lib/dpkg "$SOURCE" "$build"; do
+		[ ! -d "$dir" ] || options+=("--volume=$dir:$dir:ro")
+	done
+	[ ! -d /etc/coordfs ] || options+=(--tmpfs=/etc/coordfs:notmpcopyup)
+	export COORDFS_BUILD=$build
+	options=("--volume=$scratch/logs:$build/meson-logs" "--workdir=$SOURCE" '--env=COORDFS_*' --env=PATH "${options[@]}")
+}
+
+while [[ ${1:?usage: container.sh [--rootfs DIR] [--gvisor] [--OPTION=VALUE]... COMMAND...} == --* ]]; do
+	case $1 in
+	--rootfs) root=$2 && shift ;;
+	--gvisor) runtime=(--runtime=runsc --runtime-flag=network=none) ;;
+	--network=*) network=$1 ;;
+	*) options+=("$1") ;;
+	esac
 	shift
-fi
-while [ "$1" = --empty ]; do
-	[ ! -d "$2" ] || mount -t tmpfs empty "$2"
-	shift 2
 done
-ln -s /proc/self/fd /dev/fd
-ln -s fd/0 /dev/stdin
-ln -s fd/1 /dev/stdout
-ln -s fd/2 /dev/stderr
-mkdir /dev/pts /dev/shm
-mount -t devpts -o newinstance,ptmxmode=666 devpts /dev/pts
-mount -t tmpfs -o size=64m,noexec shm /dev/shm
-mount -o bind,ro /proc/sys /proc/sys
-mount -t sysfs -o ro sysfs /sys
 
-# This shell stays as the first process, and reaps orphans.
-python3 -S "$(dirname "$0")/refuse_calls.py" setpriv --inh-caps=-all --bounding-set="$CAPABILITIES" "$@"
+hide_other_containers
+scratch=$(mktemp -d "${TMPDIR:-/var/tmp}/container.XXXXXX")
+trap 'engine rm --force --ignore --time=0 box >/dev/null; rm -rf --one-file-system "$scratch"' EXIT
+trap 'exit 130' INT TERM
+[ -n "$root" ] || borrow_this_system
+engine run --detach --name=box --log-driver=none "$network" "${options[@]}" --rootfs "$root" sleep infinity >/dev/null
+engine exec box "$@"

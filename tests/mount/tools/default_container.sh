@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# default_container.sh - the README's two commands work with the restrictions of a container with Docker's defaults.
+# default_container.sh - the README's two commands work in podman with its defaults, on this machine's programs and build.
+# clean_container.sh also lets them install and build.
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
@@ -9,9 +10,11 @@
 CONTAINER=$SOURCE/tests/lib/container.sh
 [ "$(id -u)" = 0 ] || skip_all "not root"
 need_fuse
-# A directory below $work would make the paths of sockets too long.
-export COORDFS_BUILD=$BUILD COORDFS_JOBS=2 TMPDIR=/var/tmp
-unset COORDFS_CASES
+command -v podman >/dev/null || skip_all "no podman"
+# shellcheck disable=SC2034 # for watchdog.sh
+CASE_S=$((3 * CASE_S))
+export COORDFS_BUILD=$BUILD COORDFS_JOBS=2
+export -n COORDFS_CASES
 
 # passes OBSTACLE COMMAND...: the command is a run of tests, which skips some because of the obstacle.
 passes() {
@@ -29,22 +32,53 @@ the_tests_run_on_a_cluster_without_mounts() {
 }
 
 the_device_without_the_right_to_mount_fails_no_test() {
-	passes "the capability SYS_ADMIN is missing" "$CONTAINER" --fuse "$SOURCE/tests/run.sh" mount "coordctl_once partition problems"
+	passes "the capability SYS_ADMIN is missing" "$CONTAINER" --device=/dev/fuse "$SOURCE/tests/run.sh" mount "coordctl_once partition problems"
+}
+
+# Further seeds would ask nothing else of the container.
+all_unit_tests_pass() {
+	cat "$SOURCE"/.ci/expected-{,container-}skips >"$work/skips"
+	"$CONTAINER" "--volume=$work/skips:/skips" --env=COORDFS_EXPECTED_SKIPS=/skips --env=RAFT_SEEDS=20 tests/run.sh unit >"$work/said" 2>&1 ||
+		{ grep -B 50 '^not ok' "$work/said" && false; }
+	grep '^ok unit: task ' "$work/said"
 }
 
 # These look at other processes, or change their user.
-unit_tests_pass() {
-	local name
-	for name in task guard guard_socket journal_file; do
-		"$CONTAINER" "$BUILD/tests/unit/unit_$name"
-	done
+unit_tests_pass_as_a_user() { "$CONTAINER" --user=nobody tests/run.sh unit "task exits guard guard_socket journal_file"; }
+
+the_first_command_works_as_a_user() {
+	"$CONTAINER" --user=nobody --workdir=/var/tmp "$SOURCE/tests/lib/first_command.sh" "$SOURCE/mount-cluster.sh"
 }
 
-# /run, /etc/coordfs and /var/lib are private here, so that no node of this machine is touched.
-init_refuses_with_advice_that_works() {
-	cd "$work"
+# with_sudo [OPTION...] COMMAND...: runs the command in a container, as a user who has sudo.
+with_sudo() {
+	command -v sudo || skip "no sudo"
+	printf '%s\n' 'Defaults !fqdn, env_keep += "COORDFS_*"' 'nobody ALL=(ALL) NOPASSWD: ALL' >"$work/sudoers"
+	"$CONTAINER" --user=nobody --workdir=/var/tmp "--volume=$work/sudoers:/etc/sudoers" "$@"
+}
+
+the_printed_commands_work_after_sudo() { with_sudo "$SOURCE/tests/lib/first_command.sh" sudo "$SOURCE/mount-cluster.sh"; }
+
+the_printed_commands_work_after_sudo_with_mounts() {
+	with_sudo --device=/dev/fuse --cap-add=SYS_ADMIN,SYS_PTRACE --security-opt=apparmor=unconfined \
+		"$SOURCE/tests/lib/first_command.sh" sudo "$SOURCE/mount-cluster.sh" >"$work/said"
+	grep -x 'mine now' "$work/said"
+}
+
+a_call_that_lacks_sudo_prints_one_that_works() {
 	# shellcheck disable=SC2016 # the inner shell expands it
-	PATH=$BUILD:$PATH timeout $((30 * SLOW)) "$CONTAINER" --empty /run --empty /var/lib --empty /etc/coordfs bash -exc '
+	with_sudo bash -exc '
+		sudo "$0" -n 1 --dir "a b"
+		for call in status "pause 1" "resume 1" "stop 1" "start 1" down ""; do
+			"$0" $call --dir "a b" 2>said && exit 1
+			advice=$(sed -n "s/.* belongs to another user. Run: //p" said)
+			eval "${advice:?}"
+		done' "$SOURCE/mount-cluster.sh"
+}
+
+init_refuses_with_advice_that_works() {
+	# shellcheck disable=SC2016 # the inner shell expands it
+	PATH=$BUILD:$PATH timeout $((30 * SLOW)) "$CONTAINER" --workdir=/var/tmp bash -exc '
 		coordctl init 2>said && exit 1
 		grep -e "docker run --device /dev/fuse" said
 		test ! -e /var/lib/coordfs
@@ -55,5 +89,10 @@ init_refuses_with_advice_that_works() {
 run_cases \
 	the_tests_run_on_a_cluster_without_mounts \
 	the_device_without_the_right_to_mount_fails_no_test \
-	unit_tests_pass \
+	all_unit_tests_pass \
+	unit_tests_pass_as_a_user \
+	the_first_command_works_as_a_user \
+	the_printed_commands_work_after_sudo \
+	the_printed_commands_work_after_sudo_with_mounts \
+	a_call_that_lacks_sudo_prints_one_that_works \
 	init_refuses_with_advice_that_works
