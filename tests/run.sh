@@ -240,7 +240,7 @@ run() { # KIND NAME
 		run_mount "$JOBS" plan_named "$QUICK"
 		;;
 	mount) run_mount "$JOBS" plan_named "$2" ;;
-	released) run_released "$2" ;;
+	released) running "the tests of the last release" run_released "$2" ;;
 	lint) run_lint "$2" ;;
 	coverage) run_coverage "$2" ;;
 	kubernetes) run_kubernetes ;;

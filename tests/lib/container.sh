@@ -36,16 +36,17 @@ hide_other_containers() {
 }
 
 borrow_this_system() {
-	local build dir
+	local build path
 
 	build=$(cd "$SOURCE" && realpath -e "${COORDFS_BUILD:-build}")
 	root=$scratch/root
 	install -d "$root"/{,root,var}
 	install -d -m 1777 "$root"/{tmp,var/tmp} "$scratch/logs"
 	find / -maxdepth 1 -lname '*usr/*' -exec cp -P -t "$root" {} +
-	for dir in /usr /etc /var/lib/dpkg "$SOURCE" "$build"; do
-		[ ! -d "$dir" ] || options+=("--volume=$dir:$dir:ro")
-	done
+	# The top of the sources may be closed to other users.
+	while read -r path; do
+		[ ! -e "$path" ] || options+=("--volume=$path:$path:ro")
+	done < <(printf '%s\n' /usr /etc /var/lib/dpkg "$SOURCE"/{*,.[!.]*} "$build" | sort -u)
 	[ ! -d /etc/coordfs ] || options+=(--tmpfs=/etc/coordfs:notmpcopyup)
 	export COORDFS_BUILD=$build
 	options=("--volume=$scratch/logs:$build/meson-logs" "--workdir=$SOURCE" '--env=COORDFS_*' --env=PATH "${options[@]}")

@@ -7,8 +7,8 @@
 DIFFERENCES=tests/release/differences.txt
 
 # These run only if they are named: they build or boot a system, or test the scripts and documents of their own sources.
-RELEASED_LEFT_OUT="archive benchmarks containers debian_kernel default_container filesystems helm_chart kubernetes manual newest_libfuse
-	other_systems package publish released_tests site upgrade upgrade_leased watchdog"
+RELEASED_LEFT_OUT="archive benchmarks clean_container containers debian_kernel default_container filesystems helm_chart kubernetes manual newest_libfuse
+	other_systems package publish released_tests runner site upgrade upgrade_leased watchdog"
 
 # released_differences COMMIT: prints the lines of the list that apply to the tests of this commit.
 released_differences() {
