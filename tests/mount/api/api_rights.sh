@@ -374,21 +374,37 @@ has_own_network() { [ ! "/proc/$1/ns/net" -ef /proc/self/ns/net ]; } # PID
 
 is_ready_from_afar() { has_own_network "$1" && [ "$(from_afar "$1" /readyz)" = 200 ]; } # PID
 
+# start_afar DIR OPTION...: starts a node in a network of its own, and sets pid.
+start_afar() {
+	unshare -n sh -ec 'ip link set lo up; ip addr add 192.0.2.1 dev lo; ip addr add 192.0.2.2 dev lo; exec "$@"' sh \
+		"$COORDFS_COORDD" --dir "$1" --secret-file "$cluster/secret" --id 1 --peers 1=192.0.2.2:7101 --http 0.0.0.0:8081 "${@:2}" &
+	pid=$!
+	wait_until 30 is_ready_from_afar $pid
+}
+
 with_that_certificate_only_probes_may_be_plain() {
 	local pid pair
 
 	unshare -n true || skip "no network namespaces"
 	make_certificate own
-	unshare -n sh -ec 'ip link set lo up; ip addr add 192.0.2.1 dev lo; ip addr add 192.0.2.2 dev lo; exec "$@"' sh \
-		"$COORDFS_COORDD" --dir "$work/alone" --secret-file "$cluster/secret" --id 1 --peers 1=192.0.2.2:7101 \
-		--http 0.0.0.0:8081 --http-token "$work/tokens" --http-cert "$work/cert.pem" --http-key "$work/key.pem" &
-	pid=$!
-	wait_until 30 is_ready_from_afar $pid
+	start_afar "$work/alone" --http-token "$work/tokens" --http-cert "$work/cert.pem" --http-key "$work/key.pem"
 	for pair in 200:/livez 200:/healthz 403:/metrics 403:/ 403:/nowhere; do
-		expect_equal "${pair%:*}" "$(from_afar $pid "${pair#*:}")" "status of ${pair#*:}"
+		expect_equal "${pair%:*}" "$(from_afar "$pid" "${pair#*:}")" "status of ${pair#*:}"
 	done
-	kill $pid
-	wait $pid
+	kill "$pid"
+	wait "$pid"
+}
+
+the_port_opens_to_other_machines_without_a_file() {
+	local pid
+
+	unshare -n true || skip "no network namespaces"
+	start_afar "$work/fileless" --http-require-token
+	expect_equal 401 "$(from_afar "$pid" /metrics)" "the status for a wrong token"
+	of_cluster["read"]=$("$BUILD/coordctl" --socket "$work/fileless/http.sock" token --http --role read)
+	expect_equal 200 "$(from_afar "$pid" /metrics)" "the status for the new token"
+	kill "$pid"
+	wait "$pid"
 }
 
 run_cases \
@@ -403,4 +419,5 @@ run_cases \
 	the_certificate_has_the_names_that_it_is_given \
 	the_token_for_metrics_reads_no_contents \
 	the_certificate_may_be_the_administrators \
-	with_that_certificate_only_probes_may_be_plain
+	with_that_certificate_only_probes_may_be_plain \
+	the_port_opens_to_other_machines_without_a_file

@@ -390,10 +390,15 @@ http_tokens_have_the_same_rules() {
 
 # Two of them replace those of the file, and inherit their roles and rules.
 http_tokens_of_the_cluster_have_them_too() {
+	expect_status 125 ctl token --http --name worker
+	expect_failure ctl token revoke worker 2>"$work/error"
+	grep 'only a token in the file' "$work/error"
 	of_cluster["of-a-worker"]=$(ctl token --http --name worker --replace)
 	of_cluster["of-a-foreman"]=$(ctl token --http --name foreman --replace)
 	of_cluster["without-rules"]=$(ctl token --http --name free --role admin)
 	http_tokens_have_the_same_rules
+	expect_status 1 ctl token revoke --old worker 2>"$work/error"
+	grep 'is still valid' "$work/error"
 }
 
 # replace_token NAME OPTION...: the client c1 gets a new token, and the old one is revoked.
