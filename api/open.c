@@ -12,7 +12,7 @@
 #include "api/internal.h"
 #include "api/leases/leases.h"
 #include "api/supervisors.h"
-#include "daemon/config/digests.h"
+#include "daemon/server/digests.h"
 #include "daemon/net/listen.h"
 
 /* --- open ------------------------------------------------------------------------------ */
@@ -139,8 +139,8 @@ static void warn_of_new_names(struct api *a, const struct credentials *fresh)
 static void compare_files(struct api *a)
 {
 	if (a->tcp != NULL && a->needs_token) {
-		core_setting_is(
-			a->o.core, CORE_SETTING_HTTP_TOKENS, digest_of_tokens(&a->credentials));
+		core_setting_is(a->o.core, CORE_SETTING_HTTP_TOKENS,
+			digest_of_tokens(a->credentials.tokens, a->credentials.n_tokens));
 	}
 }
 

@@ -1,7 +1,6 @@
 io_sources = files(
   'config/client_token_load.c',
   'config/credentials.c',
-  'config/digests.c',
   'config/drift.c',
   'config/options.c',
   'config/options_file.c',
@@ -61,6 +60,7 @@ io_sources = files(
   'server/due.c',
   'server/heap.c',
   'server/log.c',
+  'server/digests.c',
   'server/renewer.c',
   'server/resources.c',
   'server/server.c',

@@ -19,7 +19,7 @@
 #include "include/coordfs/problem.h"
 #include "include/coordfs/settings.h"
 #include "include/coordfs/util.h"
-#include "daemon/config/digests.h"
+#include "daemon/server/digests.h"
 #include "daemon/net/clients/clients.h"
 #include "daemon/net/clients/uplink.h"
 #include "daemon/net/http_json.h"

@@ -379,7 +379,7 @@ start_afar() {
 	unshare -n sh -ec 'ip link set lo up; ip addr add 192.0.2.1 dev lo; ip addr add 192.0.2.2 dev lo; exec "$@"' sh \
 		"$COORDFS_COORDD" --dir "$1" --secret-file "$cluster/secret" --id 1 --peers 1=192.0.2.2:7101 --http 0.0.0.0:8081 "${@:2}" &
 	pid=$!
-	wait_until 30 is_ready_from_afar $pid
+	wait_until 30 is_ready_from_afar "$pid"
 }
 
 with_that_certificate_only_probes_may_be_plain() {

@@ -1,11 +1,12 @@
 /*
  * digests.c - computes the digests of settings. That of a set is the sum of those of its elements.
  */
-#include "daemon/config/digests.h"
+#include "daemon/server/digests.h"
 
 #include <inttypes.h>
 
 #include "common/format.h"
+#include "common/roles.h"
 #include "common/sha256.h"
 #include "daemon/net/redis/text.h"
 
@@ -41,13 +42,13 @@ static uint64_t digest_of_token(const struct core_token *t)
 			t->rights.max_ttl_ms, t->rights.quota));
 }
 
-uint64_t digest_of_tokens(const struct credentials *c)
+uint64_t digest_of_tokens(const struct core_token *tokens, size_t n)
 {
 	uint64_t sum = 0;
 
-	for (size_t i = 0; i < c->n_tokens; i++) {
-		if (!bearer_is_of_cluster(c->tokens[i].id)) {
-			sum += digest_of_token(&c->tokens[i]);
+	for (size_t i = 0; i < n; i++) {
+		if (!bearer_is_of_cluster(tokens[i].id)) {
+			sum += digest_of_token(&tokens[i]);
 		}
 	}
 	return sum;
