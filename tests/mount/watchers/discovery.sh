@@ -96,7 +96,7 @@ instance() {
 the_recipe_lets_prometheus_follow_instances() {
 	in_new_dir
 	recipe register >register.sh
-	recipe prometheus >prometheus.yml
+	recipe prometheus | sed /refresh_interval/d >prometheus.yml # only events may reveal a change
 	printf '#!/bin/sh\nexec sleep infinity\n' >my-server
 	chmod +x my-server
 	instance c1 8001
