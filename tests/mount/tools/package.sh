@@ -17,14 +17,19 @@ need_root() { [ -x "$root/usr/bin/coordd" ] || skip "the package is not installe
 
 # Builds without optimisation, debug information and much compression, to save time: the other tests cover the programs themselves.
 it_is_built_from_the_sources() {
-	mkdir "$work/source"
+	local command
+	command=$(python3 "$SOURCE/tests/lib/manual.py" show package)
+	mkdir -p "$work/source/build-package"
+	touch "$work/source/build-package/coordfs_0.0.1_all.deb"
 	tar -C "$SOURCE" -c --exclude=./build* --exclude=./cluster --exclude=./.git . | tar -C "$work/source" -x
 	(cd "$work/source" && DEB_BUILD_OPTIONS="noopt nostrip parallel=2" DEB_CFLAGS_APPEND=-g0 DPKG_DEB_COMPRESSOR_LEVEL=0 \
-		dpkg-buildpackage -b -us -uc) \
+		sh -ec "$command") \
 		>"$work/build.log" 2>&1 || {
 		tail -n 40 "$work/build.log"
-		fail "dpkg-buildpackage failed"
+		fail "the README's command has failed"
 	}
+	expect_equal "$(tail -n 1 "$work/build.log")" "build-package/$(ls "$work/source/build-package")" "the only package"
+	mv "$work"/source/build-package/*.deb "$work/"
 	dpkg-deb -f "$work"/coordfs_*.deb Version | grep -x "[0-9.]*+debian$(cut -d . -f 1 /etc/debian_version)"
 }
 
