@@ -35,6 +35,7 @@ machine_up() { # NUMBER
 	printf "$NET.%d n%d\n" 1 1 2 2 3 3 4 4 5 5 | sed "s/.* n$1$/127.0.1.1 n$1/" >"$work/hosts$1"
 	# shellcheck disable=SC2016 # the inner shell expands it
 	nsenter --net="/run/netns/$(host "$1")" unshare -m -p -f --kill-child bash -ec '
+		umount -a -l -c -n -t fuse.coordfs || true # copies would keep the mounts of other tests alive; some may be gone
 		mount --rbind /dev "$1/dev"
 		mount -t proc proc "$1/proc"
 		mount -t tmpfs none "$1/etc/coordfs"
