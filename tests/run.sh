@@ -84,7 +84,7 @@ environment:
   COORDFS_CRASHES, COORDFS_RESTARTS   see tests/mount/cluster/kill_mounted.sh, restart_mounted.sh
   COORDFS_ROLLBACKS  see tests/mount/cluster/supervisor.sh, kubernetes.sh
   COORDFS_READER_KILLS  see tests/mount/cluster/kill_notifier.sh
-  COORDFS_INSTALL, COORDFS_ROOT   see tests/mount/tools/manual.sh
+  COORDFS_INSTALL, COORDFS_DAYS, COORDFS_ROOT   see tests/mount/tools/manual.sh, week.sh, tests/lib/blocks.sh
   COORDFS_OLDER     see tests/mount/cluster/upgrade.sh
   COORDFS_SCENARIOS, COORDFS_STRIDE   see tests/mount/cluster/kill_steps.sh, tests/mount/inotify/inotify_kills.sh
   COORDFS_LINK, COORDFS_LINK_MB   see tests/mount/cluster/slow_link.sh

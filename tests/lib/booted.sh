@@ -5,6 +5,7 @@
 # nor the clock, and has no network but that of net.sh. All machines have $work/shared at /shared.
 # shellcheck disable=SC2154 # variables of cluster.sh and machines.sh
 
+HOSTS=([1]=n1 n2 n3 w1 w2 nginx haproxy) # the name of each machine, by its number
 CGROUP=$(findmnt -n -f -t cgroup2 -o TARGET || true)$(sed -n 's/^0:://p' /proc/self/cgroup)/${work##*/}
 
 # The first process of a machine. Arguments: the shared root, the machine's directory, the shared directory, the host name.
@@ -18,11 +19,13 @@ BOOT='
 	mount -t cgroup2 none sys/fs/cgroup
 	mount -t tmpfs -o mode=755 none dev
 	cp -a /dev/{null,zero,full,random,urandom,tty,fuse} dev/
+	ln -s pts/ptmx dev/ptmx
 	mkdir -p shared
 	mount --bind "$3" shared
 	echo "$4" >etc/hostname
 	pivot_root . media
 	umount -l /media
+	mount --make-rshared /
 	exec setpriv --bounding-set -sys_module,-sys_time,-sys_rawio,-syslog,-sys_tty_config env -i container=other /lib/systemd/systemd'
 
 remove_cgroup() { [ ! -e "$1" ] || find "$1" -depth -type d -exec rmdir {} +; } # DIR
@@ -36,22 +39,45 @@ keep_running() { # NUMBER
 		(
 			echo $BASHPID >"$CGROUP/$1/cgroup.procs"
 			echo $BASHPID >"$dir/pid"
-			exec nsenter --net="/run/netns/$(host "$1")" unshare -m -p -u -i -C -f --kill-child bash -ec "$BOOT" bash "$root" "$dir" "$work/shared" "n$1"
+			exec nsenter --net="/run/netns/$(host "$1")" unshare -m -p -u -i -C -f --kill-child bash -ec "$BOOT" bash "$root" "$dir" "$work/shared" "${HOSTS[$1]}"
 		) && status=0 || status=$?
 		wait_until 10 remove_cgroup "$CGROUP/$1"
 		echo >>"$dir/ends"
 	done
 }
 
-# Makes a new machine, which is called nNUMBER, and boots it.
-boot() { # NUMBER
-	mkdir -p "$work/booted$1"/{upper/etc,work,root} "$work/shared"
-	printf "127.0.0.1 localhost\n$NET.%d n%d\n" 1 1 2 2 3 3 >"$work/booted$1/upper/etc/hosts"
-	: >"$work/booted$1/upper/etc/machine-id"
-	: >"$work/booted$1/ends"
+power_on() { # NUMBER
+	join_again "$1"
 	(set +x && keep_running "$1") >"$work/booted$1/console" 2>&1 &
 	echo $! >"$work/booted$1/keeper"
 	disown # so that case_cleanup does not kill it
+}
+
+# The link goes first, so that no peer sees a connection end.
+power_off() { # NUMBER
+	local dir=$work/booted$1
+
+	[ -e "$dir/keeper" ] || return 0
+	cut_off "$1"
+	is_gone "$(cat "$dir/keeper")" || kill -KILL "$(cat "$dir/pid")" || true # it may be ending
+	wait_until 20 is_gone "$(cat "$dir/keeper")"
+	rm "$dir/keeper" "$dir/pid"
+}
+
+# Makes a new machine, and boots it. Its layer is in memory: when an overlay is unmounted, the kernel syncs the whole disk below it.
+boot() { # NUMBER
+	local dir=$work/booted$1 i
+
+	mkdir -p "$dir" "$work/shared"
+	mount -t tmpfs none "$dir"
+	mkdir -p "$dir"/{upper/etc,work,root}
+	echo 127.0.0.1 localhost >"$dir/upper/etc/hosts"
+	for i in "${!HOSTS[@]}"; do
+		echo "$NET.$i ${HOSTS[i]}" >>"$dir/upper/etc/hosts"
+	done
+	: >"$dir/upper/etc/machine-id"
+	: >"$dir/ends"
+	power_on "$1"
 }
 
 # at NUMBER COMMAND...: runs a command as root does after a login.
@@ -68,13 +94,24 @@ reboots_are() { [ "$(wc -l <"$work/booted$1/ends")" = "$2" ]; } # NUMBER COUNT
 
 has_booted() { at "$1" systemctl -q is-active multi-user.target; } # NUMBER
 
+reboot_machine() { # NUMBER
+	local before
+	before=$(wc -l <"$work/booted$1/ends")
+	at "$1" systemctl reboot || true # it may be killed
+	wait_until 60 reboots_are "$1" $((before + 1))
+	wait_until 60 has_booted "$1"
+}
+
+discard_machine() { # NUMBER
+	power_off "$1"
+	umount -l "$work/booted$1"
+	rmdir "$work/booted$1"
+}
+
 discard_machines() {
-	local dir
-	for dir in "$work"/booted*; do
-		[ -e "$dir/keeper" ] || continue
-		is_gone "$(cat "$dir/keeper")" || kill -KILL "$(cat "$dir/pid")" || true # it may be ending
-		wait_until 20 is_gone "$(cat "$dir/keeper")"
-		rm -rf --one-file-system "$dir"
+	local i
+	for i in "${!HOSTS[@]}"; do
+		[ ! -e "$work/booted$i" ] || discard_machine "$i"
 	done
 	remove_cgroup "$CGROUP"
 	net_down

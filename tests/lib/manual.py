@@ -2,6 +2,7 @@
 """manual.py - the blocks of the manual that users copy to a machine. A block's name follows its language: ```ini NAME.
 
   show NAME         prints a block. "tour": all those of the pages about locks, jobs and values
+  extract DIR       writes each block that `show` knows to DIR/NAME. That of a proxy has its language as its name
   names             prints the names of all units, crontabs and recipes
   check INSTALLED   looks for faults that need no systemd. INSTALLED lists the files that meson installs
 """
@@ -15,6 +16,7 @@ from typing import NamedTuple
 SOURCE = Path(__file__).resolve().parents[2]
 RECIPES = [SOURCE / f"docs/guide/{name}.md" for name in ("locks", "jobs", "values")]
 TEST = SOURCE / "tests/mount/tools/manual.sh"
+TEST_PARTS = [TEST, SOURCE / "tests/lib/blocks.sh", SOURCE / "tests/lib/services.sh"]
 PAGES = [SOURCE / "README.md", *sorted(SOURCE.glob("docs/**/*.md")), *sorted(SOURCE.glob("docs/*.[158]"))]
 
 FENCE = re.compile(r"^ *```(\S*) *(\S*)\n(.*?)^ *```$", re.M | re.S)
@@ -50,6 +52,15 @@ def show(name):
     return text
 
 
+def extract(directory):
+    directory.mkdir()
+    for block in BLOCKS:
+        if block.name:
+            (directory / block.name).write_text(show(block.name))
+        elif block.language in ("nginx", "haproxy"):
+            (directory / block.language).write_text(block.text)
+
+
 def names():
     return {b.name or f"a block of {b.page.name}" for b in BLOCKS
             if b.is_unit_or_crontab() or (b.page in RECIPES and b.language not in ("yaml", "console"))}
@@ -57,7 +68,7 @@ def names():
 
 def block_faults(block):
     use = rf"\b(block|save \S+) {re.escape(block.name)}(?![\w.-])"
-    if not block.name or not re.search(use, TEST.read_text()):
+    if not block.name or not any(re.search(use, part.read_text()) for part in TEST_PARTS):
         yield f"give the block that begins with '{block.text.splitlines()[0]}' a name, and run it in {TEST.name}"
     path = CRON_PATH
     for line in block.text.splitlines():
@@ -89,6 +100,8 @@ def page_faults(page, installed):
 
 if sys.argv[1] == "show":
     print(show(sys.argv[2]), end="")
+elif sys.argv[1] == "extract":
+    extract(Path(sys.argv[2]))
 elif sys.argv[1] == "names":
     print(*sorted(names()), sep="\n")
 else:

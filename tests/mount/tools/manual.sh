@@ -1,138 +1,48 @@
 #!/usr/bin/env bash
 # manual.sh - runs the recipes, units and crontab lines of the manual as they are printed, on three machines with systemd and cron:
 # first after the installation of the archive, then after that of the package. The last case fails if one of them has not run.
-#
-# The programs that stand for the user's own, such as send-report, write their machine and their arguments to /shared/PROGRAM.
+# week.sh takes a larger installation through bad days.
 #
 #   COORDFS_INSTALL  archive or package (default: both)
-#   COORDFS_ROOT     a directory in which the machines' Debian is kept from run to run
 
 # shellcheck disable=SC2016 # the shells of the machines expand their commands
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
-CASE_S=$((5 * CASE_S))
-# shellcheck source=tests/lib/net.sh
-. "$SOURCE/tests/lib/net.sh"
-# shellcheck source=tests/lib/machines.sh
-. "$SOURCE/tests/lib/machines.sh"
-# shellcheck source=tests/lib/booted.sh
-. "$SOURCE/tests/lib/booted.sh"
+# shellcheck source=tests/lib/blocks.sh
+. "$SOURCE/tests/lib/blocks.sh"
+# shellcheck source=tests/lib/services.sh
+. "$SOURCE/tests/lib/services.sh"
 
-need_fuse
-[ "$(id -u)" = 0 ] || skip_all "not root"
-command -v dpkg-buildpackage >/dev/null || skip_all "not Debian"
-findmnt -t cgroup2 >/dev/null || skip_all "no cgroup2"
-
-root=${COORDFS_ROOT:-$root}
-shared=$work/shared
-SERVICES=(images leader setting reload register bound coordfs-cron@root)
-
-trap 'discard_machines; cleanup' EXIT
+UNITS=("${SERVICES[@]}" bound coordfs-cron@root)
 
 # --- verbs --------------------------------------------------------------------------------------
 
-block() { # NAME
-	[ -s "$work/block.$1" ] || python3 "$SOURCE/tests/lib/manual.py" show "$1" >"$work/block.$1" || return
-	echo "$1" >>"$shared/used"
-	cat "$work/block.$1"
-}
-
-# said PAGE COMMAND: prints a command that the page has in its text.
-said() { grep -q -F "\`$2\`" "$SOURCE/docs/$1" && echo "$2"; }
-
-# run MACHINE NAME [VARIABLE=VALUE...]: runs a block of commands.
-run() {
-	local text
-	text=$(block "$2")
-	at "$1" env coord=/mnt/coord "${@:3}" bash -e -c "$text"
-}
-
-# run_said MACHINE PAGE COMMAND
-run_said() {
-	local text
-	text=$(said "$2" "$3")
-	at "$1" sh -c "$text"
-}
-
-write() { at "$1" install -D -m "${3:-644}" /dev/stdin "$2"; } # MACHINE FILE [MODE]
-
-# save MACHINE NAME [FILE]: saves a block, by default as the file that its first line names.
-save() {
-	local text
-	text=$(block "$2")
-	echo "$text" | write "$1" "${3:-$(sed -n '1s/^# //p' <<<"$text")}"
-}
-
-# stand_in MACHINE PROGRAM [CODE]
-stand_in() {
-	printf '#!/bin/sh\necho "$(hostname)" "$@" >>/shared/%s\n%s\n' "$2" "${3:-}" | write "$1" "/usr/local/bin/$2" 755
-}
-
-# service MACHINE NAME LINES: enables and starts the manual's unit, with these lines in the place of its ExecStart.
-service() {
-	block images.service | LINES_THERE=$3 awk '/^ExecStart=/ { $0 = ENVIRON["LINES_THERE"] } 1' | write "$1" "/etc/systemd/system/$2.service"
-	at "$1" systemctl enable --now "$2"
-}
-
-calls_are() { [ "$(grep -c -E -e "$2" "$shared/$1")" = "$3" ]; } # PROGRAM PATTERN COUNT
-
 logged_since_the_stroke() { at "$1" journalctl -q -o cat --since "@$stroke" | grep -e "$2"; } # MACHINE PATTERN
-
-is_ready() { at "$1" curl -fsS http://127.0.0.1:8081/readyz; } # MACHINE
-
-all_become_ready() {
-	local i
-	for i in 1 2 3; do
-		wait_until 60 is_ready "$i"
-	done
-}
 
 need_cluster() { [ -e "$shared/cluster" ] || skip "there is no cluster"; }
 
-# on_the_stroke ZONE HH:MM COMMAND...: runs the command for each machine shortly before it is that time there, which is at $stroke.
-# If that takes too long, it is repeated with another offset of the zone.
-on_the_stroke() {
-	local lead=4 i
-
-	stroke=0
-	while [ "$EPOCHSECONDS" -ge $((stroke - 2)) ]; do
-		lead=$((2 * lead))
-		stroke=$((EPOCHSECONDS + lead))
-		for i in 1 2 3; do
-			set_zone "$i" "$1" "$2" "$stroke"
-			"${@:3}" "$i"
-		done
-	done
+make_report_due() { # UNIT
+	on_the_stroke Test 06:00 restart_in_zone "$1"
 	rm -f "$shared/send-report" # of an earlier offset
-}
-
-restart_in_zone() { # UNIT MACHINE
-	at "$2" ln -sf /usr/share/zoneinfo/Test /etc/localtime
-	at "$2" systemctl restart "$1"
 }
 
 # --- the downloads ------------------------------------------------------------------------------
 
-# The package gets the programs of the build: package.sh compiles them as Debian does.
 the_archive_the_package_and_a_system_are_made() {
-	mkdir "$work/downloads" "$work/source"
+	make_package
 	"$SOURCE/etc/release/archive.sh" "$BUILD" "$work/downloads"
-	tar -C "$SOURCE" -c --exclude=./build* --exclude=./cluster --exclude=./.git . | tar -C "$work/source" -x
-	sed -i "s|dh_auto_build -- .*|cp '$BUILD/coordd' '$BUILD/coordctl' debian/build/|" "$work/source/debian/rules"
-	(cd "$work/source" && DEB_BUILD_OPTIONS="noopt nostrip" DPKG_DEB_COMPRESSOR_LEVEL=0 dpkg-buildpackage -b -us -uc)
-	mv "$work"/coordfs_*.deb "$work/downloads/FILE.deb"
 	[ -d "$root" ] || make_system systemd-sysv,cron,tzdata,curl,jq,inotify-tools
-	cp "$work/downloads/FILE.deb" "$root/"
+	cp "$work"/downloads/coordfs_*.deb "$root/FILE.deb"
 	in_root apt-get install -y --download-only ./FILE.deb # the machines reach no mirror
-	mv "$root/FILE.deb" "$work/downloads/"
+	rm "$root/FILE.deb"
 	touch "$work/made"
 }
 
 # --- the cases of one installation --------------------------------------------------------------
 
 three_machines_are_installed_and_make_a_cluster() {
-	local i join
+	local i
 	[ -e "$work/made" ] || skip "there is no system"
 	net_up 3 || skip "no network namespaces here"
 	for i in 1 2 3; do
@@ -141,26 +51,24 @@ three_machines_are_installed_and_make_a_cluster() {
 	cp "$work"/downloads/* "$shared/"
 	for i in 1 2 3; do
 		wait_until 60 has_booted "$i"
-		at "$i" sh -c 'cp /shared/FILE.deb /shared/coordfs-* .'
+		at "$i" sh -c 'cp /shared/coordfs* .'
 		if [ "$install" = archive ]; then
 			run "$i" install
 		else
-			run_said "$i" reference/systems.md 'apt-get install ./FILE.deb' <<<y
+			run "$i" install-package
 		fi
 	done
-	join=$(at 1 sh -c "$(block init | head -n 1)" | tail -n 1)
-	at 2 sh -c "$join"
-	at 3 sh -c "$join"
-	all_become_ready
+	start_cluster
 	touch "$shared/cluster"
 }
 
 the_options_count_after_a_restart() {
 	local i
 	need_cluster
+	run 1 http-token | tail -n 1 >"$work/token"
 	for i in 1 2 3; do
-		save "$i" options /etc/coordfs/options
-		printf '%s\n' 'the-token-of-the-ci-jobs' | write "$i" /etc/coordfs/http-token 600
+		echo "$(block options) $(block http-options | sed -n 's/^COORDD_OPTIONS=//p')" | write "$i" /etc/coordfs/options
+		write "$i" /etc/coordfs/http-token 600 <"$work/token"
 		run_said "$i" guide/install.md 'systemctl restart coordd'
 		all_become_ready
 	done
@@ -186,7 +94,9 @@ a_bug_report_has_the_end_of_the_journal_and_no_secret() {
 the_recipes_work_in_a_shell() {
 	need_cluster
 	run 2 tour
+	run 2 counter
 	run 1 checks
+	run 1 single-checks
 	run 1 prometheus-files
 	at 1 grep CoordfsBackupOld coordfs-alerts.yml
 }
@@ -199,7 +109,7 @@ one_server_runs_the_line_of_the_crontab() {
 		stand_in "$i" send-report
 		block report | at "$i" crontab -
 	done
-	on_the_stroke Test 06:00 restart_in_zone cron
+	make_report_due cron
 	for i in 1 2 3; do
 		wait_until 70 logged_since_the_stroke "$i" "cron:session): session closed"
 		expect_failure logged_since_the_stroke "$i" "discarding output"
@@ -218,17 +128,13 @@ one_server_runs_the_job_of_the_timer() {
 		save "$i" report.timer
 		run_said "$i" reference/programs.md 'systemctl enable --now report.timer'
 	done
-	on_the_stroke Test 06:00 restart_in_zone report.timer
+	make_report_due report.timer
 	for i in 1 2 3; do
 		wait_until 90 logged_since_the_stroke "$i" '^Finished report.service'
 		at "$i" systemctl disable --now report.timer
 	done
 	calls_are send-report . 1
 }
-
-backup_time() { at "$1" sed -n 's/^coordfs_backup_last_success_timestamp_seconds \([0-9]*\).*/\1/p' /mnt/coord/status/metrics; } # MACHINE
-
-has_backup_since() { [ "$(backup_time "$1")" -ge "$2" ]; } # MACHINE UNIX-SECONDS
 
 the_nightly_backup_runs_and_removes_old_ones() {
 	local began
@@ -291,9 +197,7 @@ the_crontab_of_the_cluster_runs_and_tells_of_a_failure() {
 
 # --- services -----------------------------------------------------------------------------------
 
-listed_are() { [ "$(at 1 ls /mnt/coord/cache/web | xargs)" = "$1" ]; } # NAMES
-
-all_are_active() { [ "$(at "$1" systemctl is-active "${SERVICES[@]}" | sort -u)" = active ]; } # MACHINE
+all_are_active() { [ "$(at "$1" systemctl is-active "${UNITS[@]}" | sort -u)" = active ]; } # MACHINE
 
 # What the services do on every machine, for a change that is made now. NUMBER differs from call to call.
 all_services_work() { # NUMBER
@@ -301,23 +205,10 @@ all_services_work() { # NUMBER
 
 	for i in 1 2 3; do
 		wait_until 30 all_are_active "$i"
-	done
-	wait_until 30 listed_are "n1:80.json n2:80.json n3:80.json"
-	at 1 sh -c "echo $1 >/mnt/coord/cache/app/limit"
-	for i in 1 2 3; do
-		wait_until 30 grep -x "n$i limit $1" "$shared/reloaded"
-	done
-	at 2 sh -c "echo conf$1 >/mnt/coord/cache/app/conf" # only the script reloads for this
-	for i in 1 2 3; do
-		wait_until 30 grep -x "n$i conf conf$1" "$shared/reloaded"
 		wait_until 30 sees_change "$i" "$1"
 	done
-	# Each worker takes one job, and keeps it until all three have one.
-	at 3 coordctl queue push images "q$1-a b" "q$1-c" "q$1-d"
-	wait_until 30 calls_are resize "^n[123] q$1-" 3
-	touch "$shared/go-q$1"
-	wait_until 30 at 1 coordctl queue wait images
-	wait_until 30 has_one_leader
+	services_work 1 2 3
+	workers_work 1 2 3
 	rm -f "$shared/pg_dump"
 	at 2 coordctl cron run backup
 	wait_until 30 test -e "$shared/pg_dump"
@@ -325,35 +216,14 @@ all_services_work() { # NUMBER
 
 sees_change() { at 2 touch "/mnt/coord/cache/bound/$2" && grep -x "n$1 $2" "$shared/bound"; } # MACHINE NAME
 
-has_one_leader() { [ "$(for i in 1 2 3; do at "$i" pidof leader-sleep; done | wc -w)" = 1 ] && at 1 grep host-a:80 /mnt/coord/locks/leader; }
-
 the_services_work() {
 	local i
 	need_cluster
-	at 1 mkdir -p /mnt/coord/cache/{app,bound}
+	prepare_services
+	at 1 mkdir /mnt/coord/cache/bound
 	for i in 1 2 3; do
-		stand_in "$i" resize 'until [ -e "/shared/go-${1%%-*}" ]; do sleep 0.2; done'
-		save "$i" images.service
-		run_said "$i" guide/services.md 'systemctl enable --now images'
+		install_services "$i"
 		expect_equal continue "$(at "$i" systemctl show -P OOMPolicy images)" "OOMPolicy"
-
-		at "$i" cp /usr/bin/sleep /usr/local/bin/leader-sleep
-		service "$i" leader "ExecStart=$(block tour | sed -n "s/^\(coordctl lock run leader .*\)'\$/\1 \&\& exec leader-sleep infinity'/p")"
-
-		stand_in "$i" app 'grep -qx "[0-9]*" "$2"'
-		stand_in "$i" app-reload 'for file in /etc/app/limit /mnt/coord/cache/app/conf; do echo "$(hostname) ${file##*/} $(cat $file)"; done >>/shared/reloaded'
-		printf '%s\n' '[Service]' 'ExecStart=sleep infinity' ExecReload=app-reload '[Install]' WantedBy=multi-user.target |
-			write "$i" /etc/systemd/system/app.service
-		at "$i" mkdir /etc/app
-		at "$i" systemctl enable --now app
-		service "$i" setting "ExecStart=$(block setting)"
-
-		save "$i" reload /usr/local/bin/reload
-		service "$i" reload "$(block script-lines)"
-
-		stand_in "$i" my-server 'exec sleep infinity'
-		save "$i" register /usr/local/bin/register
-		service "$i" register "$(block script-lines && echo "Environment=address=n$i:80")"
 
 		# This watcher runs on when the mount goes, and hears nothing.
 		{
@@ -365,7 +235,7 @@ the_services_work() {
 	done
 	all_services_work 1
 	run 3 change
-	wait_until 30 grep -x "n1 conf limit = 200" "$shared/reloaded"
+	all_have loaded ".* limit = 200" 1 2 3
 }
 
 a_wrong_setting_is_not_installed() {
@@ -379,15 +249,11 @@ a_wrong_setting_is_not_installed() {
 	done
 }
 
-has_restarted() { [ "$(at "$1" systemctl show -P NRestarts "$2")" -gt "$3" ]; } # MACHINE UNIT BEFORE
-
-# coordd stays stopped although the services start again and again.
+# coordd stays stopped although the services start again.
 they_work_after_a_stop_and_a_start_of_coordd() {
-	local before
 	need_cluster
-	before=$(at 2 systemctl show -P NRestarts reload)
 	at 2 systemctl stop coordd
-	wait_until 30 has_restarted 2 reload $((before + 1))
+	at 2 systemctl restart "${SERVICES[@]}"
 	expect_equal inactive "$(at 2 systemctl show -P ActiveState coordd)" "coordd"
 	at 2 systemctl start coordd
 	all_become_ready
@@ -397,10 +263,8 @@ they_work_after_a_stop_and_a_start_of_coordd() {
 they_work_after_a_late_start_of_coordd() {
 	need_cluster
 	at 3 mv /etc/coordfs/secret /etc/coordfs/away
-	at 3 systemctl reboot || true # it may be killed
-	wait_until 60 reboots_are 3 1
-	wait_until 60 has_booted 3
-	wait_until 30 has_restarted 3 reload 0
+	reboot_machine 3
+	wait_until 30 has_restarted 3 coordd 0
 	at 3 mv /etc/coordfs/away /etc/coordfs/secret
 	all_become_ready
 	all_services_work 3
@@ -414,7 +278,8 @@ videos_are_transcoded_on_other_machines() {
 	for i in 2 3; do
 		stand_in "$i" ffmpeg 'grep -q q || cp "$5" "$6"'
 		save "$i" transcode-worker /usr/local/bin/videos
-		service "$i" videos "$(block script-lines)"
+		unit "$i" videos "$(block script-lines)"
+		at "$i" systemctl enable --now videos
 	done
 	run 1 transcode videos=/shared/videos
 	expect_equal "/shared/videos/a b.webm,/shared/videos/q3.webm" "$(at 1 cut -f 2 sizes.txt | paste -s -d ,)" "the results"
@@ -450,32 +315,9 @@ the_deploy_lock_lasts_from_step_to_step() {
 	expect_equal 7 "$(cat "$shared/deployed")" "the jobs that have deployed"
 }
 
-# A unit of the test notes when its machine comes and goes.
 all_reboot_one_at_a_time() {
-	local i
-	local -a before=()
 	need_cluster
-	for i in 1 2 3; do
-		save "$i" booted /usr/local/bin/booted
-		save "$i" booted.service
-		run_said "$i" guide/maintain.md 'systemctl enable booted'
-		printf '%s\n' '[Unit]' After=coordd.service Before=booted.service '[Service]' Type=oneshot RemainAfterExit=yes \
-			"ExecStart=sh -c 'echo up >>/shared/uptime'" "ExecStop=sh -c 'echo down >>/shared/uptime'" '[Install]' WantedBy=multi-user.target |
-			write "$i" /etc/systemd/system/uptime.service
-		at "$i" systemctl enable --now uptime
-		before[i]=$(wc -l <"$work/booted$i/ends")
-	done
-	rm "$shared/uptime"
-	block reboot
-	for i in 1 2 3; do
-		run "$i" reboot &
-	done
-	for i in 1 2 3; do
-		wait_until 120 reboots_are "$i" $((before[i] + 1))
-	done
-	all_become_ready
-	wait_until 30 at 1 flock -n /mnt/coord/locks/reboot true
-	expect_equal "down up down up down up" "$(xargs <"$shared/uptime")" "the order"
+	reboot_one_at_a_time
 	all_services_work 4
 	has_backup_since 1 1
 }
@@ -483,28 +325,25 @@ all_reboot_one_at_a_time() {
 # --- the end ------------------------------------------------------------------------------------
 
 the_cluster_is_restored_after_a_loss() {
-	local i join
+	local i output
 	need_cluster
 	for i in 1 2 3; do
 		run "$i" loss-stop
 	done
 	at 1 mkdir -p /backup
 	run 1 loss-backup
-	join=$(run 1 loss-restore | tail -n 1)
-	at 2 sh -c "$join"
-	at 3 sh -c "$join"
+	output=$(run 1 loss-restore)
+	join_server 2 "$output"
+	join_server 3 "$output"
 	all_become_ready
 	all_services_work 5
 }
 
 a_line_of_fstab_takes_the_place_of_the_unit() {
-	local before
 	need_cluster
-	before=$(wc -l <"$work/booted2/ends")
 	at 2 systemctl disable coordd
 	save 2 fstab /etc/fstab
-	at 2 systemctl reboot || true # it may be killed
-	wait_until 60 reboots_are 2 $((before + 1))
+	reboot_machine 2
 	all_become_ready
 	at 2 flock /mnt/coord/locks/build true
 }
@@ -513,7 +352,7 @@ no_process_is_left() { ! at "$1" pidof coordd coordctl coordd-guard; } # MACHINE
 
 the_mount_point_can_be_removed_with_coordfs() {
 	need_cluster
-	at 3 systemctl disable --now "${SERVICES[@]}"
+	at 3 systemctl disable --now "${UNITS[@]}"
 	if [ "$install" = archive ]; then
 		at 3 systemctl disable --now coordd
 		wait_until 20 no_process_is_left 3
@@ -527,7 +366,7 @@ the_mount_point_can_be_removed_with_coordfs() {
 all_units_crontabs_and_recipes_have_run() {
 	need_cluster
 	python3 "$SOURCE/tests/lib/manual.py" names >"$work/names"
-	expect_no_output "blocks that have not run" lines_not_in "$shared/used" "$work/names"
+	expect_no_output "blocks that have not run" lines_not_in "$work/used" "$work/names"
 }
 
 # Each case builds on those before it.
@@ -560,6 +399,6 @@ for install in ${COORDFS_INSTALL:-archive package}; do
 		run_case "$next"
 	done
 	discard_machines
-	rm -rf "$shared"
+	rm -rf "$shared" "$work/used"
 done
 [ "$failures" = 0 ]

@@ -1,0 +1,215 @@
+# shellcheck shell=bash
+# days.sh - the days of week.sh. A day stands between `morning` and `evening`, works after any other day, and is in one of the lists at the end.
+# shellcheck disable=SC2016,SC2034,SC2154 # the shells of the machines expand their commands; variables of week.sh
+
+leading_server() { at 1 coordctl members | sed -n 's/.* leader  *n\(.\):7101 .*/\1/p' | grep .; }
+
+# --- accidents ----------------------------------------------------------------------------------
+
+a_machine_reboots() {
+	local machine
+	machine=$(one_of "${MOUNTED[@]}")
+	morning "$machine"
+	reboot_machine "$machine"
+	evening
+}
+
+is_past() { [ "$SECONDS" -ge "$1" ]; }
+
+# outage SERVER SECONDS: the server loses its power. The others say so, and still do all the work after that time.
+outage() {
+	local end=$((SECONDS + $2)) i
+	local -a others
+	read -r -a others <<<"${MOUNTED[*]/$1/}"
+
+	power_off "$1"
+	for i in "${others[@]}"; do
+		wait_until 30 members_are "$i" "$1"
+		expect_status 1 run "$i" checks
+	done
+	wait_until 30 prometheus_has 'up{job="coordfs"} == 0' instance "n$1:8081"
+	wait_until $(($2 + 1)) is_past "$end"
+	finish_jobs "$today" "${others[0]}"
+	work_goes_on "${others[@]}"
+	wait_until 30 problems_are "${others[0]}" member_dead
+}
+
+# The outage outlasts the leases of coordctl.
+the_leading_server_is_dead_for_a_while() {
+	local server
+	server=$(leading_server)
+	morning "$server"
+	outage "$server" 15
+	power_on "$server"
+	evening
+}
+
+# The outage outlasts --worry-after, and the delays of the alerts.
+a_server_is_dead_for_minutes() {
+	local server
+	server=$(one_of "${SERVERS[@]}")
+	morning "$server"
+	outage "$server" 150
+	wait_until 60 prometheus_has 'ALERTS{alertstate="firing", problem!="no_exit_status"}' alertname "CoordfsMemberDead CoordfsNodeDown"
+	power_on "$server"
+	evening
+}
+
+# A shell that sits in the tree keeps the old mount alive, so no watcher hears of an unmount.
+stop_coordd_in_use() { # MACHINE
+	local before
+	at "$1" systemd-run --unit shell --service-type exec --working-directory /mnt/coord/cache sleep infinity
+	before=$(at "$1" systemctl show -P NRestarts holder@1)
+	at "$1" systemctl stop coordd
+	wait_until 30 has_restarted "$1" holder@1 "$before"
+	expect_equal inactive "$(at "$1" systemctl show -P ActiveState coordd)" "coordd, after a service has started again"
+	at "$1" systemctl start coordd
+}
+
+coordd_stops_while_the_tree_is_in_use() {
+	local server
+	server=$(one_of "${SERVERS[@]}")
+	morning "$server" "$MONITOR"
+	on_each stop_coordd_in_use "$server" "$MONITOR"
+	evening
+	at "$server" systemctl stop shell
+	at "$MONITOR" systemctl stop shell
+}
+
+# Each app keeps its last good limit meanwhile. Nobody puts the instances back: they register again.
+directories_of_values_are_removed_and_put_back() {
+	local machine limit
+	machine=$(one_of "${MOUNTED[@]}")
+	morning
+	limit=$(at "$machine" cat /etc/app/limit)
+	at "$machine" sh -ec 'tar -C /mnt/coord/cache -cf app.tar app; rm -r /mnt/coord/cache/app'
+	wait_until 10 at "$machine" rm -r /mnt/coord/cache/web # fails if an instance is back before the directory is gone
+	all_have loaded "$limit" "${MOUNTED[@]}"
+	at "$machine" tar -C /mnt/coord/cache -xf app.tar
+	all_have loaded "$limit conf$limit" "${MOUNTED[@]}"
+	evening
+}
+
+# The socket goes with the directory, so coordctl on that server may lose its leases.
+a_data_directory_is_moved_away_and_put_back() {
+	local server
+	server=$(one_of "${SERVERS[@]}")
+	morning "$server"
+	at "$server" mv /var/lib/coordfs /var/lib/away
+	wait_until 30 at $((server % 3 + 1)) grep dir_removed /mnt/coord/status/problems
+	at "$server" mv -T /var/lib/away /var/lib/coordfs
+	evening
+}
+
+# --- procedures of the guide --------------------------------------------------------------------
+
+all_servers_reboot_one_at_a_time() {
+	morning "${SERVERS[@]}"
+	reboot_one_at_a_time
+	evening
+}
+
+a_machine_is_replaced() {
+	local output
+	morning 3
+	discard_machine 3
+	wait_until 30 members_are 1 3
+	run 1 replace-remove
+	new_machine 3
+	output=$(run 2 add-node)
+	join_server 3 "$output"
+	all_become_ready
+	open_http_port 3
+	equip_server 3
+	equip_mounted 3
+	evening
+}
+
+runs_installed_coordd() { at "$1" sh -c 'test "/proc/$(cat /var/lib/coordfs/coordd.pid)/exe" -ef /usr/bin/coordd'; } # MACHINE
+
+# The new package has the same programs under a higher version, since the guide may use what the last release lacks.
+# cluster/upgrade.sh mixes two releases.
+all_machines_are_upgraded() {
+	local leader i
+	dpkg-deb -R "$shared"/coordfs_*.deb "$work/next"
+	sed -i 's/^Version: .*/&.1/' "$work/next/DEBIAN/control"
+	rm "$shared"/coordfs_*.deb
+	dpkg-deb -Z none -b "$work/next" "$shared"
+	morning
+	run 1 backup
+	leader=$(leading_server)
+	for i in "${CLIENTS[@]}" $((leader % 3 + 1)) $(((leader + 1) % 3 + 1)) "$leader"; do
+		copy_package "$i"
+		run "$i" upgrade
+		expect_equal "$(dpkg-deb -f "$shared"/coordfs_*.deb Version)" "$(at "$i" dpkg-query -W -f '${Version}' coordfs)" "the version"
+		runs_installed_coordd "$i"
+	done
+	evening
+	for i in "${MOUNTED[@]}"; do
+		at "$i" systemctl try-restart "${SERVICES[@]}" 'coordfs-cron@*'
+	done
+	all_is_well
+}
+
+# ci_step PROXY BLOCK JOB: a step of a CI job, with the environment of that machine's services.
+ci_step() {
+	save "$1" "$2" step
+	at "$1" systemd-run -q --service-type=oneshot --same-dir -E "CI_JOB_ID=$3" bash -e step
+}
+
+# Under the deploy lock, new commands for two cron jobs reach the servers one by one, while one of these jobs runs.
+a_release_is_deployed() {
+	local i
+	morning
+	touch "$shared/slow-dump"
+	start_dump 1
+	sed -i 's/pg_dump -Z 6/pg_dump -Z 9/; s|tick $COORDFS_TIME|&; touch /shared/new-tick|' "$work/crontab"
+	printf '#!/bin/sh\necho "$CI_JOB_ID" >>/shared/deployed\n' | write 7 deploy.sh 755
+	ci_step 6 deploy-first 41
+	expect_failure ci_step 7 deploy-step 42
+	for i in $(shuffled "${SERVERS[@]}"); do
+		ci_step 7 deploy-step 41
+		deploy_crontab "$i"
+		wait_until 70 test -e "$shared/new-tick" # so a job is due while the servers differ
+	done
+	run 5 change
+	all_have loaded ".* limit = 200" "${MOUNTED[@]}"
+	expect_status 1 at 1 flock -n /mnt/coord/locks/deploy true
+	ci_step 6 deploy-last 41
+	at 1 flock -n /mnt/coord/locks/deploy true
+	expect_equal "41 41 41" "$(xargs <"$shared/deployed")" "the CI jobs that have deployed"
+	calls_are pg_dump . 1
+	rm "$shared/slow-dump"
+	wait_until 30 dump_is_over 1
+	evening
+	grep -e '-Z 9' "$shared/pg_dump"
+}
+
+refuses() { # SERVER TOKEN
+	[ "$(at 6 curl -s -m 10 -o /dev/null -w '%{http_code}' --cacert /etc/coordfs/ca.pem --oauth2-bearer "$2" "https://n$1:8081/nodes")" = 401 ]
+}
+
+the_tokens_are_replaced() {
+	local server old join i
+	server=$(one_of "${SERVERS[@]}")
+	morning
+	old=$(cat "$work/token")
+	run "$server" http-token-replace | tail -n 1 >"$work/token"
+	on_each hand_out_token "${PROXIES[@]}"
+	run "$server" http-token-revoke-old
+	for i in "${SERVERS[@]}"; do
+		wait_until 10 refuses "$i" "$old"
+	done
+	join=$(run "$server" client-token-replace | tail -n 1)
+	for i in "${CLIENTS[@]}"; do
+		at "$i" sh -c "$join"
+	done
+	run "$server" client-token-revoke-old
+	evening
+}
+
+SHORT_DAYS=(the_leading_server_is_dead_for_a_while coordd_stops_while_the_tree_is_in_use the_tokens_are_replaced)
+OTHER_DAYS=(
+	a_machine_reboots a_server_is_dead_for_minutes directories_of_values_are_removed_and_put_back a_data_directory_is_moved_away_and_put_back
+	all_servers_reboot_one_at_a_time a_machine_is_replaced all_machines_are_upgraded a_release_is_deployed
+)
