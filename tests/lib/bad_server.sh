@@ -14,7 +14,10 @@
 
 export COORDFS_SOCKET=$cluster/node3/http.sock
 TTL=$((8 + 2 * SLOW))s
-BESIDE_PROXIES=(nsenter "--net=/run/netns/$(host 0)")
+# Linux shares the processors among sessions. Each node, proxy and command has its own, so that none starves the others.
+# shellcheck disable=SC2034 # for net.sh
+NET_WRAPPER=(setsid)
+BESIDE_PROXIES=(setsid nsenter "--net=/run/netns/$(host 0)")
 COMMANDS=(lock_run once_per standby acquire busy_worker idle_worker pop slow_pop push_wait value_run watch cron)
 KINDS=(list name nginx haproxy tcp)
 declare -A URLS=(
@@ -32,7 +35,7 @@ declare -A URLS=(
 # start NAME ARGUMENT...: starts coordctl at the kind of address with which the name ends.
 start() {
 	nsenter --net="/run/netns/$(host "$place")" unshare -m sh -c 'mount --bind "$0" /etc/hosts && exec "$@"' "$work/hosts" \
-		env -u COORDFS_SOCKET RESOLV_MULTI=on coordctl --url "${URLS[${1##*-}]}" --ca "$work/authorities" \
+		env -u COORDFS_SOCKET RESOLV_MULTI=on setsid coordctl --url "${URLS[${1##*-}]}" --ca "$work/authorities" \
 		--token-file "$work/tokens" "${@:2}" >"$1.out" 2>"$1.said" &
 	process[$1]=$!
 }
@@ -153,7 +156,7 @@ start_proxies() {
 
 	with_addresses "$NET.9:8001" "${nodes[@]}" <"$SOURCE/tests/mount/api/nginx-0.6.0.conf" >nginx.own
 	{
-		of_the_manual haproxy 8002 "${nodes[@]}" | sed "s/127.0.0.1/$NET.9/"
+		of_the_manual haproxy 8002 "${nodes[@]}" | sed "s/127.0.0.1/$NET.9/; s/inter 1s/inter ${SLOW}s/"
 		printf '%s\n' "listen tcp" "mode tcp" "option tcplog" "bind $NET.9:8003" "balance roundrobin" "retries 0"
 		printf 'server n%s %s\n' 1 "${nodes[0]}" 2 "${nodes[1]}" 3 "${nodes[2]}"
 	} >haproxy.own

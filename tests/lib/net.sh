@@ -9,6 +9,7 @@
 NET_PREFIX=cfs$$
 NET=10.213.7
 NET_PORT=7101
+NET_WRAPPER=() # a command that executes each node
 
 host() { echo "$NET_PREFIX-$1"; } # prints the name of a namespace; 0 has the bridge
 
@@ -50,7 +51,7 @@ apart() {
 # net_run DIR NAMESPACE OPTION...: starts a coordd with the options that net_cluster_up was given.
 net_run() {
 	mkdir -p "$1"
-	nsenter --net="/run/netns/$(host "$2")" "$COORDFS_COORDD" --dir "$1" "${@:3}" "${net_options[@]}" \
+	"${NET_WRAPPER[@]}" nsenter --net="/run/netns/$(host "$2")" "$COORDFS_COORDD" --dir "$1" "${@:3}" "${net_options[@]}" \
 		</dev/null >>"$1/coordd.log" 2>&1 &
 	echo $! >"$1/coordd.pid"
 	disown # so that case_cleanup does not kill it, and the shell does not report its end
