@@ -180,8 +180,7 @@ static void submit_notice(struct node *n, struct core_name name, uint64_t token,
 	Wire__LockBreak w = WIRE__LOCK_BREAK__INIT;
 	Wire__Command *command = WIRE_COMMAND(LOCK_BREAK, lock_break, &w);
 
-	if (!node_lives(n) || (all->notice_incarnation == n->lease.incarnation &&
-				      submit_is_under_way(n, all->notice_seq))) {
+	if (!node_lives(n)) {
 		return; /* the caller asks again */
 	}
 	w.name = wire_name(name.bytes, name.len);
@@ -191,6 +190,14 @@ static void submit_notice(struct node *n, struct core_name name, uint64_t token,
 	command->format = WIRE_FORMAT_LEASES;
 	all->notice_incarnation = n->lease.incarnation;
 	all->notice_seq = submit_command(n, command, NULL);
+}
+
+static bool is_notice_under_way(struct node *n)
+{
+	const struct cluster_leases *all = n->cluster_leases;
+
+	return all->notice_incarnation == n->lease.incarnation &&
+	       submit_is_under_way(n, all->notice_seq);
 }
 
 bool core_lease_give_notice(struct core *c, struct core_name name, uint64_t token, uint32_t uid)
@@ -205,12 +212,36 @@ bool core_lease_give_notice(struct core *c, struct core_name name, uint64_t toke
 			continue;
 		}
 		if (h->revoked == NULL) {
-			submit_notice(n, name, token != 0 ? token : l->holders->prev->token, uid);
+			if (!is_notice_under_way(n)) {
+				submit_notice(
+					n, name, token != 0 ? token : l->holders->prev->token, uid);
+			}
 			return true;
 		}
 		waits = waits || notice_left_ms(n, h) > 0;
 	}
 	return waits;
+}
+
+/* A notice also reaches the older holders of a shared lock, so it is put off while there are any.
+ * Until then, this grant keeps nobody waiting. A client mount may lack the right to give notice. */
+bool core_lease_warn_holder(struct core *c, const struct core_lease_lock *lock)
+{
+	struct node *n = node_of_core(c);
+	const struct lock *l = state_lock(n->state, lock->name.bytes, lock->name.len);
+	const struct claim *h = l != NULL && !n->o.client ? l->holders : NULL;
+	bool has_older = false;
+
+	for (; h != NULL && h->token != lock->token; h = h->next) {
+		has_older |= h->of->is_lease && h->notice && h->revoked == NULL;
+	}
+	if (h == NULL || !h->notice) {
+		return false;
+	}
+	if (h->revoked == NULL && !has_older) {
+		submit_notice(n, lock->name, h->token, 0);
+	}
+	return h->revoked == NULL || notice_left_ms(n, h) > 0;
 }
 
 /* --- from memory ---------------------------------------------------------------------------- */

@@ -107,6 +107,8 @@ void core_lease_forget(struct core *c, struct core_lease_op *op);
 /* Before core_lock_break(), with the same arguments: announce it to the leases that hold the lock
  * and have asked for notice. Call this repeatedly, until it returns false. */
 bool core_lease_give_notice(struct core *c, struct core_name name, uint64_t token, uint32_t uid);
+/* The same before the release of this one grant, whose lease has lost the right to the lock. */
+bool core_lease_warn_holder(struct core *c, const struct core_lease_lock *lock);
 
 /* These answer from this node's memory, which may be behind. `fn` may begin operations. */
 bool core_lease_find(

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# coordctl_addresses.sh - commands about one node behind a proxy, credentials from pipes, and a lock acquire that is interrupted.
+# coordctl_addresses.sh - commands about one node behind a proxy, credentials from pipes or revoked, and a lock acquire that is interrupted.
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
@@ -59,8 +59,8 @@ credentials_work_from_pipes() {
 	piped queue push piped a b
 	piped queue run -n -j 2 --ttl 1h piped true
 	coordctl --url "$(url 1)" --token-file /dev/stdin lock run --ttl 1h piped -- coordctl lock write value <<<the-token-of-this-test
-	printf '%s\n' CRONTAB_NAME=piped "HOME=$PWD" '# name: job' '0 0 30 2 * touch ran' >crontab
-	become_piped cron --ttl 1h crontab &
+	printf '%s\n' CRONTAB_NAME=piped "HOME=$PWD" '# name: job' '0 0 30 2 * touch ran' >piped.cron
+	become_piped cron --ttl 1h piped.cron &
 	service=$!
 	wait_until 20 ctl cron run piped/job
 	wait_until 20 test -e ran
@@ -71,6 +71,40 @@ credentials_work_from_pipes() {
 a_first_renewal_that_hangs_does_not_keep_the_command_from_starting() {
 	start_proxy "$(all_urls)" hang:/lock/renew
 	far lock run --ttl $((4 + SLOW))s first true
+}
+
+# holds TOKEN WHO OPTION... LOCK: the command writes its pid to the file WHO.
+holds() {
+	# shellcheck disable=SC2016 # the inner shell expands it
+	coordctl --url "$(all_urls)" --token-file "$1" lock run --ttl 1h "${@:3}" sh -c 'trap "" TERM; echo $$ >$0; exec sleep 1h' "$2" &
+	process[$2]=$!
+	wait_until 20 test -s "$2"
+}
+
+a_command_of_a_revoked_token_ends_before_its_lock_passes_on() {
+	local kind
+	in_new_dir
+	ctl token --http --name revoked >cluster.token
+	echo work the-token-in-the-file | tee file.token >>"$work/tokens"
+	wait_until 10 coordctl --url "$(url 1)" --token-file file.token members
+	holds "$work/tokens" innocent --shared both
+	holds cluster.token sharer --shared both
+	for kind in cluster file; do
+		holds $kind.token $kind $kind
+		flock "$(lock 2 $kind)" test ! -e "/proc/$(cat $kind)" &
+		process["next-$kind"]=$!
+		wait_until 10 waiters_are 2 $kind 1
+	done
+	ctl token revoke revoked
+	sed -i 2d "$work/tokens"
+	for kind in cluster file; do
+		expect_status 125 wait "${process[$kind]}"
+		wait "${process[next-$kind]}"
+	done
+	expect_status 125 wait "${process[sharer]}"
+	kill -KILL "$(cat innocent)"
+	expect_status 137 wait "${process[innocent]}"
+	wait_until 30 is_free 2 both
 }
 
 # interrupt_acquire PATH LOCK OPTION...: at the first request for the path, whose answer never comes.
@@ -115,6 +149,7 @@ run_cases \
 	a_status_is_of_one_node_or_says_so \
 	credentials_work_from_pipes \
 	a_first_renewal_that_hangs_does_not_keep_the_command_from_starting \
+	a_command_of_a_revoked_token_ends_before_its_lock_passes_on \
 	an_interrupted_acquire_gives_back_only_what_it_has_got \
 	an_acquire_that_cannot_give_back_prints_the_command \
 	a_restart_keeps_to_one_node
