@@ -19,6 +19,7 @@ struct url_transport {
 	CURL *easy;
 	const char *authority;     /* borrowed */
 	struct transfer *transfer; /* borrowed during perform() */
+	bool has_dialled;          /* for that transfer */
 };
 
 static void note_status(const struct url_transport *u)
@@ -75,8 +76,9 @@ static curl_socket_t on_address(void *arg, curlsocktype purpose, struct curl_soc
 /* libcurl opens a connection, perhaps to send the request again. */
 static int on_socket(void *arg, curl_socket_t fd, curlsocktype purpose)
 {
-	const struct url_transport *u = arg;
+	struct url_transport *u = arg;
 
+	u->has_dialled = true;
 	if (u->transfer->only_once && has_sent(u->easy)) {
 		return CURL_SOCKOPT_ERROR;
 	}
@@ -213,7 +215,7 @@ static void note_times(const struct url_transport *u)
 
 	(void)libcurl.getinfo(u->easy, CURLINFO_CONNECT_TIME_T, &tcp_us);
 	(void)libcurl.getinfo(u->easy, CURLINFO_APPCONNECT_TIME_T, &tls_us);
-	u->transfer->trip_ms = (uint64_t)tcp_us / 1000;
+	u->transfer->trip_ms = ((uint64_t)tcp_us + 999) / 1000;
 	u->transfer->setup_ms = (uint64_t)MAX(tcp_us, tls_us) / 1000;
 }
 
@@ -225,11 +227,14 @@ static int perform(struct transport *self, struct transfer *t)
 	CURLcode code;
 
 	u->transfer = t;
+	u->has_dialled = false;
 	set_options(u, headers);
 	(void)libcurl.setopt(u->easy, CURLOPT_CONNECT_TO, target);
 	code = libcurl.perform(u->easy);
 	note_status(u);
-	note_times(u);
+	if (u->has_dialled) {
+		note_times(u);
+	}
 	t->code = (int)code;
 	t->unsent = t->sent_bytes == 0 && is_unsent(u->easy, code);
 	libcurl.free_list(headers);

@@ -458,7 +458,7 @@ static void set_limits(struct transfer *t, const struct retry *r, uint64_t wait_
 	const uint64_t limit_ms = MAX(end_ms, now_ms + 1) - now_ms;
 	const uint64_t slow_ms = retry_slow_ms(r, limit_ms - MIN(wait_ms, limit_ms));
 
-	x->allowed_ms = wait_ms + slow_ms + extra_ms;
+	x->allowed_ms = wait_ms + slow_ms + 2 * extra_ms; /* a change costs a probe and a try */
 	x->slow_ms = slow_ms != 0 ? now_ms + x->allowed_ms : 0;
 	if (call->piece != NULL) {
 		t->on_second = on_second;
@@ -508,6 +508,8 @@ static const struct endpoint *endpoint_for(struct client *c, const struct retry 
 	}
 	if (call->is_hedged) {
 		endpoint_pass_over(e);
+	} else if (c->asked != NULL && endpoint_is_good(c->asked)) {
+		e = c->asked; /* keep the connection, however renewals have changed the order */
 	} else if (n_endpoints(c) > 1 && !endpoint_is_good(e)) {
 		(void)choose(c);
 		e = first_endpoint(c);

@@ -299,7 +299,7 @@ bool endpoint_is_good(const struct endpoint *e)
 	bool is_good;
 
 	lock();
-	is_good = entry_of(e)->is_good;
+	is_good = entry_of(e)->is_good && !entry_of(e)->is_gone;
 	unlock();
 	return is_good;
 }
@@ -320,7 +320,6 @@ void endpoint_pass_over(const struct endpoint *e)
 	struct entry *entry = entry_of(e);
 
 	lock();
-	entry->is_good = false;
 	DL_DELETE(entry->host->list->entries, entry);
 	DL_APPEND(entry->host->list->entries, entry);
 	unlock();
@@ -332,6 +331,7 @@ void endpoint_failed(const struct endpoint *e)
 
 	endpoint_pass_over(e);
 	lock();
+	entry_of(e)->is_good = false;
 	h->lookup_ms = h->began_ms + LOOKUP_AGAIN_MS;
 	unlock();
 }

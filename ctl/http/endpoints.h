@@ -35,7 +35,7 @@ const struct endpoint *endpoints_first(struct endpoints *list);
 /* Replace an unresolved endpoint by the first one of its host, and wait for the lookup until
  * `end_ms`. Returns 0, -ETIMEDOUT, or -EADDRNOTAVAIL. */
 int endpoint_resolve(const struct endpoint **e, uint64_t end_ms);
-/* Has the last try at this endpoint succeeded? */
+/* Is this endpoint still in the list, and has its last try succeeded? */
 bool endpoint_is_good(const struct endpoint *e);
 void endpoint_succeeded(const struct endpoint *e);
 void endpoint_failed(const struct endpoint *e);

@@ -15,12 +15,16 @@
 /* From the start of one try to that of the next. Both are arbitrary. */
 #define DELAY_MIN_MS 50u
 #define DELAY_MAX_MS 1000u
+/* New connections under way, until a quarter of the lease has passed. On a slow link each renewal
+ * is hedged, and more handshakes would keep a busy proxy from recovering. Arbitrary. */
+#define CONNECTING_MAX 2u
 
 /* While `is_busy`, the fields below it belong to the thread. */
 struct attempt {
 	struct hedge *hedge;
 	pthread_t thread;
 	bool has_thread;
+	bool is_connected; /* a node has answered its last try */
 	bool is_busy;
 	struct client *client; /* owned; NULL: not needed yet */
 	struct call call;
@@ -56,16 +60,31 @@ static void *run(void *arg)
 	return NULL;
 }
 
-/* The first free client is the most likely to have a connection. */
+/* A free attempt, if possible with a connection. NULL: no try may start now. */
+static struct attempt *free_attempt(struct hedge *h, bool is_urgent)
+{
+	struct attempt *unconnected = NULL;
+	unsigned n_connecting = 0;
+
+	for (struct attempt *a = h->attempts; a < h->attempts + ARRAY_SIZE(h->attempts); a++) {
+		if (a->is_busy) {
+			n_connecting += !a->is_connected;
+		} else if (a->is_connected) {
+			return a;
+		} else if (unconnected == NULL) {
+			unconnected = a;
+		}
+	}
+	return is_urgent || n_connecting < CONNECTING_MAX ? unconnected : NULL;
+}
+
 static void start(struct hedge *h, cJSON *body, uint64_t limit_ms)
 {
-	struct attempt *a = h->attempts;
+	struct attempt *a = free_attempt(h, ctl_now_ms() >= h->newest_ms + limit_ms / 2);
 
-	while (a->is_busy) {
-		if (++a == h->attempts + ARRAY_SIZE(h->attempts)) {
-			cJSON_Delete(body);
-			return;
-		}
+	if (a == NULL) {
+		cJSON_Delete(body);
+		return;
 	}
 	a->hedge = h;
 	a->is_busy = true;
@@ -91,6 +110,7 @@ static bool collect(struct hedge *h, uint64_t end_ms, struct answer *ret_answer)
 			(void)pthread_join(a->thread, NULL); /* cannot fail */
 		}
 		a->is_busy = false;
+		a->is_connected = a->answer.status != 0;
 		if (a->answer.asked_ms >= h->newest_ms) {
 			if (a->answer.result == CALL_ANSWERED) {
 				h->newest_ms = a->answer.asked_ms;

@@ -107,8 +107,9 @@ is_done_watch() { grep new "$1.out"; }
 begin_cron() {
 	printf '%s\n' "CRONTAB_NAME=$1" "HOME=$PWD" '# name: job' "0 0 30 2 * '$work/job' $1" >"$1"
 	start "$1" cron --ttl $TTL "$1"
+	wait_until 60 eval "sleep 1 && ctl cron run $1/job" &
 }
-is_ready_cron() { { [ -e "$1.asked" ] || ctl cron run "$1/job"; } && : >"$1.asked" && [ -e "$1.began" ]; }
+is_ready_cron() { [ -e "$1.began" ]; }
 is_done_cron() { ctl --json cron log "$1/job" | grep '"done"'; }
 check_cron() { has_run_once "$1"; }
 

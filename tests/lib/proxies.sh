@@ -64,6 +64,7 @@ run_haproxy() { # FILE WITHOUT ITS SUFFIX
 		global
 			log stdout format raw local0
 			maxconn 500
+			nbthread 1
 		defaults
 			log global
 			mode http
