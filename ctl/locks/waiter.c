@@ -46,8 +46,8 @@ static bool give_back(void)
 	char byte;
 
 	(void)shutdown(waiter.link, SHUT_WR); /* cannot fail */
-	return TEMP_FAILURE_RETRY(recv(waiter.link, &byte, 1, 0)) == 1 && !waiter.in_call &&
-	       !waiter.in_doubt;
+	/* The kernel repeats this call after a handler of signal(2). */
+	return recv(waiter.link, &byte, 1, 0) == 1 && !waiter.in_call && !waiter.in_doubt;
 }
 
 /* Also the handler of SIGALRM. */
