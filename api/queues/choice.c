@@ -7,6 +7,7 @@
  */
 #include "api/queues/choice.h"
 
+#include "include/coordfs/receipt.h"
 #include "include/coordfs/util.h"
 
 struct candidate {
@@ -34,6 +35,9 @@ static void ask(struct choice *c, size_t i)
 	core_pop_backdate(at->pop, c->request.waited_ms);
 	core_pop_note_withheld(at->pop, c->request.withheld);
 	core_pop_set_worker(at->pop, &c->request.worker);
+	if (c->request.for_lease) {
+		core_pop_for_lease(at->pop);
+	}
 }
 
 static void withdraw(struct choice *c)

@@ -11,6 +11,7 @@ struct choice_request {
 	uint64_t queues[CHOICE_QUEUES_MAX]; /* the most urgent one first */
 	size_t n;                           /* at least one */
 	bool wait;
+	bool for_lease;     /* see core_pop_for_lease() */
 	uint64_t waited_ms; /* as for core_pop_backdate() */
 	struct core_worker worker;
 	struct core_withheld *withheld; /* borrowed: as for core_pop_note_withheld() */

@@ -750,6 +750,7 @@ void api_queue_pop(struct api *a, struct http_request *r, const struct fields *f
 	want.lease.ttl_ms = api_cap_ttl(a, user.bearer, fields_value(f, "ttl"));
 	want.wanted.worker = api_worker(a, r, f);
 	want.wanted.wait = timeout_ms > 0;
+	want.wanted.for_lease = api_has_lease(f);
 	want.wanted.waited_ms = http_waited_ms(r);
 	want.share = CONTAINER_OF(http_charged(r), struct api_share, http);
 	want.end_ms = uv_now(a->dues.loop) + timeout_ms;

@@ -149,6 +149,8 @@ struct core_pop {
 	bool avoids;     /* FAILING, and retries prefer other machines */
 	bool spared;     /* FAILING, and the message goes to the end of the queue */
 	bool put_off;    /* FAILING, but no failure is counted */
+	bool for_lease;  /* see core_pop_for_lease() */
+	bool awaits_log; /* GIVEN: as in QueueGive */
 	bool last_run;   /* from GIVEN on: see pop_last_run.c */
 	uint64_t last_run_seq; /* GIVEN: of its command */
 	size_t leaving_bytes;
@@ -229,6 +231,7 @@ struct delivery {
 	bool ahead;      /* WAITS, FLIES */
 	bool no_wait;
 	bool done;          /* FLIES: as in QueueHeldPop */
+	bool awaits_log;    /* WAITS, FLIES: as in QueueHeldPop */
 	bool confirmed;     /* the consumer has listed this delivery */
 	bool voided;        /* FLIES: the message goes back when `void_at` is applied */
 	uint64_t void_at;   /* log index; OVER: where the pop ended */
@@ -318,8 +321,9 @@ struct view_peer {
 	uint64_t incarnation;    /* of a client */
 	bool awaited;      /* on queues->awaited: it may have messages of earlier views in flight */
 	uint64_t serial;   /* of its last list in this view and incarnation; 0: none yet */
-	bool tells_starts; /* as in QueueHeld */
-	bool unsure;       /* frames of a client were lost since that list */
+	bool tells_starts; /* as in QueueHeld, as is the next */
+	bool can_await_log;
+	bool unsure; /* frames of a client were lost since that list */
 	uint64_t unsure_since_ms;
 	uint64_t returned_until_ms; /* it is awaited for all queues: see sync_client_event() */
 	uint64_t asked_ms;
@@ -683,6 +687,8 @@ void watches_event(struct node *n, const struct queue_event *e);
 
 /* lost_runs.c */
 #define REASON_SESSION_LOST "has vanished: its machine has lost its session"
+/* Is this a last delivery, and will its consumer's node log it before a worker sees it? */
+bool is_logged_last_run(const struct node *n, const struct delivery *d);
 /* The session is lost, and the pops do not know yet. */
 void lost_runs_note(struct node *n);
 void lost_runs_tick(struct node *n);

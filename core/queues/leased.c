@@ -23,6 +23,11 @@ struct core_taking {
 	uint64_t ids[];
 };
 
+void core_pop_for_lease(struct core_pop *pop)
+{
+	pop->for_lease = true;
+}
+
 static uint64_t hash_of(struct core_name name)
 {
 	return XXH3_64bits(name.bytes, name.len);

@@ -17,7 +17,7 @@
 
 static bool is_running(const struct core_pop *p)
 {
-	return p->state == POP_HELD && !p->answering && !p->ahead;
+	return p->state == POP_HELD && !p->answering && !p->ahead && !p->for_lease;
 }
 
 static bool has_run(const struct core_pop *p)
@@ -95,6 +95,18 @@ void lost_runs_shutdown(struct node *n)
 }
 
 /* --- the owner's side ----------------------------------------------------------------------- */
+
+bool is_logged_last_run(const struct node *n, const struct delivery *d)
+{
+	const struct view_peer *peer;
+
+	if (!queue_is_last_delivery(state_queue_of_serial(n->state, d->of->queue), d->attempt) ||
+		members_lacking(n, WIRE_FORMAT_LAST_RUNS) != 0) {
+		return false;
+	}
+	peer = sync_peer(n, d->key.node);
+	return d->key.node == n->o.raft.id || (peer != NULL && peer->can_await_log);
+}
 
 void lost_run_adopt(struct node *n, uint64_t from, const Wire__QueueHeldPop *w)
 {

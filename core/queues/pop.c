@@ -61,6 +61,9 @@ void pop_save(struct node *n, const struct core_pop *p)
 {
 	struct pop_wire w;
 
+	if (p->for_lease) {
+		return; /* a successor does not list the pop, so its message goes back uncounted */
+	}
 	queue_pop_to_wire(p, &w);
 	node_save(n, JOURNAL_POP, p->number, &w.pop.base);
 }

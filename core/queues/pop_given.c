@@ -136,6 +136,7 @@ static void take(struct node *n, struct core_pop *p, const Wire__QueueGive *w)
 	p->id = w->id;
 	p->given_ms = n->now_ms - MIN(w->age_ms, n->now_ms);
 	p->attempt = w->attempt;
+	p->awaits_log = w->awaits_log;
 	if (n->o.client) {
 		take_message(p, w);
 	}

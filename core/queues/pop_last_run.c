@@ -3,6 +3,7 @@
  *
  * The pop stays GIVEN until this node has applied the command. If the message goes back without a
  * failure, a second command withdraws the first. See core/state/queues/last_run.h.
+ * A pop for a lease needs neither command: the log gets each of its deliveries (leased.c).
  */
 #include "core/queues/pop.h"
 
@@ -15,12 +16,18 @@ static uint64_t submit(struct node *n, const struct core_pop *p, Wire__QueueAck 
 	return submit_command(n, command, NULL);
 }
 
-bool pop_may_begin(struct node *n, struct core_pop *p)
+/* The owner may have another limit in its state than this node, so both decide. */
+static bool is_last_run(const struct node *n, const struct core_pop *p)
 {
 	const struct queue *q = state_queue_of_serial(n->state, p->queue);
 
-	if (!p->last_run && queue_is_last_delivery(q, p->attempt) &&
-		members_lacking(n, WIRE_FORMAT_LAST_RUNS) == 0) {
+	return p->awaits_log || (queue_is_last_delivery(q, p->attempt) &&
+					members_lacking(n, WIRE_FORMAT_LAST_RUNS) == 0);
+}
+
+bool pop_may_begin(struct node *n, struct core_pop *p)
+{
+	if (!p->last_run && !p->for_lease && is_last_run(n, p)) {
 		Wire__QueueAck w = WIRE__QUEUE_ACK__INIT;
 
 		w.last_run = p->id;

@@ -134,8 +134,8 @@ static bool wants_the_same(const struct core_pop *p, const struct core_pop *next
 {
 	return next != NULL && next->state == POP_QUEUED && next->queue == p->queue &&
 	       next->reader == p->reader && next->wait == p->wait && next->ahead == p->ahead &&
-	       next->asked_ms == p->asked_ms && p->worker.name[0] == '\0' &&
-	       next->worker.name[0] == '\0';
+	       next->for_lease == p->for_lease && next->asked_ms == p->asked_ms &&
+	       p->worker.name[0] == '\0' && next->worker.name[0] == '\0';
 }
 
 /* Ask for `p`, and for the pops behind it that want the same. Returns the next pop with work. */
@@ -161,6 +161,7 @@ static struct core_pop *send_want(struct node *n, struct core_pop *p)
 	w.index = state_index(n->state);
 	w.reader = p->reader;
 	w.ahead = p->ahead;
+	w.for_lease = p->for_lease;
 	w.worker = p->ahead ? NULL : worker_to_wire(&p->worker, &worker);
 	sync_soon(n);
 	node_send_frame(n, queue_owner(n, p->queue), WIRE_FRAME(QUEUE_WANT, queue_want, &w));

@@ -54,6 +54,7 @@ static void list_pop(const struct node *n, struct core_pop *p, Wire__QueueHeldPo
 	w->reader = p->reader;
 	w->ahead = p->ahead;
 	w->done = p->deferred;
+	w->awaits_log = p->for_lease || (p->state == POP_GIVEN && p->awaits_log);
 	w->unseen = p->state >= POP_GIVEN && pop_is_unseen(p);
 	if (p->state >= POP_GIVEN) {
 		w->id = p->id;
@@ -112,6 +113,7 @@ static void list_to(struct node *n, uint64_t to, uint64_t asked_ms, const struct
 	held.pops = refs;
 	held.tells_asked = true;
 	held.tells_starts = true;
+	held.can_await_log = true;
 	held.asked_ms = asked_ms;
 	lost_runs_list(n, to, &held);
 	node_send_frame(n, to, WIRE_FRAME(QUEUE_HELD, queue_held, &held));
@@ -361,6 +363,7 @@ void sync_held(struct node *n, uint64_t from, const Wire__QueueHeld *held)
 	if (peer != NULL) {
 		peer->serial = held->serial;
 		peer->tells_starts = held->tells_starts;
+		peer->can_await_log = held->can_await_log;
 		/* A list that was not asked for since may have come by the former link. */
 		peer->unsure &= held->asked_ms < peer->unsure_since_ms;
 		q->barrier = MAX(

@@ -117,6 +117,11 @@ struct core_lease_take {
 	struct core_name queue; /* the name that the worker knows */
 };
 
+/* Right after core_queue_pop(): the pop, and those joined to it, will end only by a return or by
+ * core_pop_to_lease(). No worker sees their messages before, so the death of this node fails none.
+ */
+void core_pop_for_lease(struct core_pop *pop);
+
 struct core_taking;
 
 typedef void core_taking_fn(void *arg, enum status st);

@@ -11,6 +11,11 @@ static struct last_run *find(const struct queue *q, uint64_t id)
 	return TABLE_FIND(q->last_runs, id);
 }
 
+bool last_run_is_logged(const struct queue *q, uint64_t id)
+{
+	return find(q, id) != NULL;
+}
+
 bool last_run_is_lost(const struct queue *q, uint64_t id)
 {
 	const struct last_run *r = find(q, id);

@@ -26,6 +26,7 @@ struct last_run {
 	UT_hash_handle hh;            /* queue->last_runs */
 };
 
+bool last_run_is_logged(const struct queue *q, uint64_t id);
 bool last_run_is_lost(const struct queue *q, uint64_t id);
 /* One of the lost runs, or NULL; `next` leads to the others. */
 const struct last_run *state_lost_last_runs(const struct state *s);

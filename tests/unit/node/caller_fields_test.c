@@ -94,6 +94,7 @@ static void send_want(struct world *w, Wire__QueueWant *sent)
 	p->asked_ms -= sent->waited_ms;
 	p->reader = sent->reader;
 	p->ahead = sent->ahead;
+	p->for_lease = sent->for_lease;
 	pops_turn(n);
 	sent->pop = p->number;
 	assert_arrived(sent, caught()->queue_want);
@@ -117,6 +118,7 @@ static void pass_want(struct world *w, void *message)
 	got.index = d->of->index;
 	got.pop = d->key.pop;
 	got.no_wait = d->no_wait;
+	got.for_lease = d->awaits_log;
 	got.waited_ms = n->now_ms - d->asked_ms;
 	got.reader = d->reader;
 	got.ahead = d->ahead;
@@ -154,6 +156,7 @@ static void pass_give(struct world *w, void *message)
 	sent->epoch = got.epoch = state_epoch(n->state);
 	sent->queue = got.queue = p->queue;
 	sent->withheld &= sent->id == 0;
+	sent->awaits_log &= sent->id != 0;
 	sent->only_retry &= sent->withheld;
 	if (!sent->withheld || sent->only_retry) {
 		sent->due_in_ms = 0;
@@ -176,6 +179,7 @@ static void pass_give(struct world *w, void *message)
 	got.id = p->id;
 	got.public_id = p->public_id;
 	got.attempt = p->attempt;
+	got.awaits_log = p->awaits_log;
 	got.age_ms = p->id != 0 ? n->now_ms - p->given_ms : 0;
 	if (sent->stored != NULL) {
 		stored_to_wire(&p->message.stored, p->message.len, &stored);
@@ -229,6 +233,7 @@ static void pass_held(struct world *w, void *message)
 	got.reader = d->reader;
 	got.ahead = d->ahead;
 	got.done = d->done;
+	got.awaits_log = d->awaits_log;
 	got.worker = worker_to_wire(&d->worker, &worker);
 	assert_arrived(sent, &got);
 	delivery_forget(n, d);
