@@ -354,8 +354,6 @@ struct core_worker api_worker(struct api *a, struct http_request *r, const struc
 /* The client has the message `m` of `pop` from now on, for the ttl of the lease. */
 struct api_job *api_job_begin(struct api *a, struct core_pop *pop, uint64_t queue,
 	const struct core_message *m, const struct core_pop_lease *lease);
-/* The client has asked for these queues, and so counts as their worker while it has the job. */
-void api_job_set_wanted(struct api_job *job, const uint64_t *queues, size_t n);
 /* Count the messages that the predecessor may have failed to send. Unless a client confirms them,
  * they go back when their leases end. */
 size_t api_n_unconfirmed(const struct api *a, uint64_t queue);

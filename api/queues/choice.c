@@ -31,7 +31,7 @@ static void ask(struct choice *c, size_t i)
 	struct candidate *at = &c->candidates[i];
 
 	at->of = c;
-	at->pop = core_queue_pop(c->core, c->request.queues[i], c->waits, on_pop, at);
+	at->pop = core_queue_pop(c->core, c->request.from.queues[i], c->waits, on_pop, at);
 	core_pop_backdate(at->pop, c->request.waited_ms);
 	core_pop_note_withheld(at->pop, c->request.withheld);
 	core_pop_set_worker(at->pop, &c->request.worker);
@@ -42,7 +42,7 @@ static void ask(struct choice *c, size_t i)
 
 static void withdraw(struct choice *c)
 {
-	for (size_t i = 0; i < c->request.n; i++) {
+	for (size_t i = 0; i < c->request.from.n; i++) {
 		if (c->candidates[i].pop != NULL) {
 			core_pop_interrupt(c->core, c->candidates[i].pop);
 		}
@@ -66,16 +66,16 @@ static void on_pop(void *arg, enum status st)
 	if (st == ST_CANCELLED) {
 		return; /* by withdraw() */
 	}
-	if (st == ST_BUSY && i + 1 < c->request.n) {
+	if (st == ST_BUSY && i + 1 < c->request.from.n) {
 		ask(c, i + 1);
 	} else if ((st == ST_BUSY || st == ST_TIMEOUT || st == ST_NO_SPACE) && c->request.wait) {
 		c->waits = true;
-		for (size_t k = 0; k < c->request.n; k++) {
+		for (size_t k = 0; k < c->request.from.n; k++) {
 			ask(c, k);
 		}
 	} else {
 		withdraw(c);
-		c->done(c->arg, st, st == ST_OK ? pop : NULL, c->request.queues[i]);
+		c->done(c->arg, st, st == ST_OK ? pop : NULL, c->request.from.queues[i]);
 		free(c);
 	}
 }
@@ -87,7 +87,7 @@ struct choice *choice_begin(
 
 	c->core = core;
 	c->request = *request;
-	c->waits = request->wait && request->n == 1;
+	c->waits = request->wait && request->from.n == 1;
 	c->done = done;
 	c->arg = arg;
 	ask(c, 0);

@@ -5,11 +5,9 @@
 #define COORDFS_API_QUEUES_CHOICE_H
 
 #include "include/coordfs/queue.h"
-#include "include/coordfs/ranges.h"
 
 struct choice_request {
-	uint64_t queues[CHOICE_QUEUES_MAX]; /* the most urgent one first */
-	size_t n;                           /* at least one */
+	struct core_wanted from; /* at least one queue */
 	bool wait;
 	bool for_lease;     /* see core_pop_for_lease() */
 	uint64_t waited_ms; /* as for core_pop_backdate() */

@@ -151,8 +151,8 @@ static struct retries count_retries(const struct pop_request *p)
 	struct retries sum = {0};
 	struct core_queue_info info;
 
-	for (size_t i = 0; i < p->wanted.n; i++) {
-		if (core_queue_info(p->api->o.core, p->wanted.queues[i], &info) &&
+	for (size_t i = 0; i < p->wanted.from.n; i++) {
+		if (core_queue_info(p->api->o.core, p->wanted.from.queues[i], &info) &&
 			!info.attr.paused) {
 			sum.retrying += info.retrying;
 			sum.retried += info.retried;
@@ -237,13 +237,13 @@ static void answer_messages(struct pop_request *p, size_t room)
 	struct core_promise promise;
 
 	(void)core_queue_info(p->api->o.core, p->queue, &info); /* it has the first message */
+	p->lease.wanted = p->wanted.from;
 	p->lease.queue_name_hash = api_queue_name_hash(info.name);
 	(void)start_draw(&p->lease.pop_tag, sizeof p->lease.pop_tag); /* or else it stays 0 */
 	if (p->count > 0) {
 		json_open(&j, "messages", '[');
 	}
 	first = hand_over(p, &j);
-	api_job_set_wanted(first, p->wanted.queues, p->wanted.n);
 	while (p->pop != NULL && --room > 0) {
 		(void)hand_over(p, &j);
 	}
@@ -283,10 +283,8 @@ static void on_taken(void *arg, enum status st)
 
 	l->taking = NULL;
 	if (st == ST_OK) {
-		for (size_t i = 0; i < p->wanted.n; i++) {
-			core_queue_expect_worker(
-				p->api->o.core, p->wanted.queues[i], p->wanted.worker.machine);
-		}
+		core_queues_expect_worker(
+			p->api->o.core, &p->wanted.from, p->wanted.worker.machine);
 		api_answer(p->request, &l->answer);
 		request_free(p);
 	} else if (st == ST_DENIED) {
@@ -346,8 +344,8 @@ static void give_to_lease(struct pop_request *p)
 	api_json_promise(&l->answer, &promise);
 	due_set(&a->dues, &p->due, a->o.timeo_ms, on_taking_late);
 	l->taking = core_pop_to_lease(a->o.core, TAKE(p->pop),
-		&(struct core_lease_take){
-			l->lease.serial, p->lease.tentative ? l->lease.ttl_ms : 0, info.name},
+		&(struct core_lease_take){l->lease.serial, p->lease.tentative ? l->lease.ttl_ms : 0,
+			info.name, p->wanted.from},
 		on_taken, p);
 }
 
@@ -435,11 +433,11 @@ static bool has_same_queues(const struct pop_request *p)
 
 	for (size_t i = 0; i < p->n_names; i++) {
 		if (core_queue_find(p->api->o.core, p->names[i], &info) &&
-			(n == p->wanted.n || p->wanted.queues[n++] != info.queue)) {
+			(n == p->wanted.from.n || p->wanted.from.queues[n++] != info.queue)) {
 			return false;
 		}
 	}
-	return n == p->wanted.n;
+	return n == p->wanted.from.n;
 }
 
 /* core_batch_fn */
@@ -581,7 +579,7 @@ static bool find_queues(struct pop_request *p)
 {
 	struct core_queue_info info;
 
-	p->wanted.n = 0;
+	p->wanted.from.n = 0;
 	for (size_t i = 0; i < p->n_names; i++) {
 		if (!core_queue_find(p->api->o.core, p->names[i], &info)) {
 			continue;
@@ -589,13 +587,13 @@ static bool find_queues(struct pop_request *p)
 		if (!api_queue_may(p->api, p->request, &info, 04)) {
 			return false;
 		}
-		p->wanted.queues[p->wanted.n++] = info.queue;
+		p->wanted.from.queues[p->wanted.from.n++] = info.queue;
 	}
-	if (p->wanted.n == 0) {
+	if (p->wanted.from.n == 0) {
 		api_refuse(p->request, MHD_HTTP_NOT_FOUND, "not_found",
 			"there is no queue of that name");
 	}
-	return p->wanted.n > 0;
+	return p->wanted.from.n > 0;
 }
 
 static void on_room(struct api_share_wait *w)
@@ -622,10 +620,7 @@ static void wait_for_room(struct pop_request *p)
 
 static void attend(struct pop_request *p)
 {
-	for (size_t i = 0; i < p->wanted.n; i++) {
-		core_queue_expect_worker(
-			p->api->o.core, p->wanted.queues[i], p->wanted.worker.machine);
-	}
+	core_queues_expect_worker(p->api->o.core, &p->wanted.from, p->wanted.worker.machine);
 	p->before = count_retries(p);
 	answer_none(p);
 }
@@ -649,7 +644,7 @@ static void ask(struct pop_request *p)
 		wait_for_room(p);
 		return;
 	}
-	p->readers = p->wanted.n;
+	p->readers = p->wanted.from.n;
 	api_share_add(p->share, API_READERS, (int64_t)p->readers);
 	p->before = count_retries(p);
 	p->withheld = (struct core_withheld){0};

@@ -22,14 +22,12 @@ struct api_job {
 	uint64_t id;          /* public id of the message */
 	struct core_pop *pop; /* borrowed from the core */
 	struct core_pop_lease lease;
-	struct api_share *share; /* borrowed */
-	uint64_t *wanted;        /* owned: all queues that the client has asked for, or NULL */
-	size_t n_wanted;
+	struct api_share *share;   /* borrowed */
 	uint64_t marks[MARKS_MAX]; /* of the latest receipts that have located it */
 	bool inherited;            /* from the predecessor; such jobs are the first of api->jobs */
 	struct due due;            /* end of the ttl */
-	struct due attend; /* with several `wanted`: their owners hear of the worker again */
-	UT_hash_handle hh; /* api->jobs, by id */
+	struct due attend;         /* with several queues: their owners hear of the worker again */
+	UT_hash_handle hh;         /* api->jobs, by id */
 };
 
 /* --- in flight ------------------------------------------------------------------------- */
@@ -43,7 +41,6 @@ static void job_free(struct api_job *job)
 		supervisor_end(job->api, job->id);
 	}
 	api_share_add(job->share, API_IN_FLIGHT, -1);
-	free(job->wanted);
 	free(job);
 }
 
@@ -76,6 +73,24 @@ static void on_ttl_over(struct due *d)
 	job_free(job);
 }
 
+static void on_attend(struct due *d);
+
+static void expect_worker(struct api_job *job)
+{
+	core_queues_expect_worker(job->api->o.core, &job->lease.wanted, core_pop_machine(job->pop));
+	if (job->lease.wanted.n > 1) { /* only the owner of the job's queue sees the worker */
+		due_set(&job->api->dues, &job->attend, CORE_EXPECT_WORKER_MS, on_attend);
+	}
+}
+
+static void on_attend(struct due *d)
+{
+	struct api_job *job = CONTAINER_OF(d, struct api_job, attend);
+
+	job->api->o.begin(job->api->o.ctx);
+	expect_worker(job);
+}
+
 struct api_job *api_job_begin(struct api *a, struct core_pop *pop, uint64_t queue,
 	const struct core_message *m, const struct core_pop_lease *lease)
 {
@@ -91,35 +106,8 @@ struct api_job *api_job_begin(struct api *a, struct core_pop *pop, uint64_t queu
 	HASH_ADD(hh, a->jobs, id, sizeof job->id, job);
 	core_pop_set_lease(a->o.core, pop, lease);
 	due_set(&a->dues, &job->due, lease->ttl_ms, on_ttl_over);
+	expect_worker(job);
 	return job;
-}
-
-static void on_attend(struct due *d);
-
-static void expect_worker(struct api_job *job)
-{
-	for (size_t i = 0; i < job->n_wanted; i++) {
-		core_queue_expect_worker(
-			job->api->o.core, job->wanted[i], core_pop_machine(job->pop));
-	}
-	if (job->n_wanted > 1) { /* only the owner of the job's queue sees the worker */
-		due_set(&job->api->dues, &job->attend, CORE_EXPECT_WORKER_MS, on_attend);
-	}
-}
-
-static void on_attend(struct due *d)
-{
-	struct api_job *job = CONTAINER_OF(d, struct api_job, attend);
-
-	job->api->o.begin(job->api->o.ctx);
-	expect_worker(job);
-}
-
-void api_job_set_wanted(struct api_job *job, const uint64_t *queues, size_t n)
-{
-	job->wanted = xmemdup(queues, n * sizeof *queues);
-	job->n_wanted = n;
-	expect_worker(job);
 }
 
 /* Forget the caller's messages that were removed from their queues, or have timed out. */

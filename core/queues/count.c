@@ -13,6 +13,8 @@
 
 /* For so long an answer is good enough for reports. */
 #define FRESH_MS 10000
+/* A worker that is still there has said so again by this long after `tell_ms`. */
+#define REPEATED_MS (UINT64_C(2) * CORE_EXPECT_WORKER_MS)
 
 struct core_count {
 	uint64_t number;
@@ -86,6 +88,40 @@ void core_queue_expect_worker(struct core *c, uint64_t queue, uint64_t machine)
 		keep_expected(n, e);
 		count->tells = true;
 		count->machine = machine;
+	}
+}
+
+void core_queues_expect_worker(struct core *c, const struct core_wanted *wanted, uint64_t machine)
+{
+	for (size_t i = 0; i < wanted->n; i++) {
+		core_queue_expect_worker(c, wanted->queues[i], machine);
+	}
+}
+
+void counts_repeat_expected(struct node *n, uint64_t owner)
+{
+	for (const struct expected_worker *e = n->queues->expected; e != NULL; e = e->hh.next) {
+		if (e->tell_ms != 0 && n->now_ms < e->tell_ms + REPEATED_MS &&
+			queue_owner(n, e->key.queue) == owner) {
+			Wire__QueueCounts w = WIRE__QUEUE_COUNTS__INIT;
+
+			w.queue = e->key.queue;
+			w.number = ++n->queues->last_count;
+			w.expected = true;
+			w.machine = e->key.machine;
+			node_send_frame(n, owner, WIRE_FRAME(QUEUE_COUNTS, queue_counts, &w));
+		}
+	}
+}
+
+void counts_note_worker(struct node *n, uint64_t queue, uint64_t machine)
+{
+	if (state_queue_of_serial(n->state, queue) != NULL) {
+		struct expected_worker *e = expected_of(n, (struct expected_key){.queue = queue});
+
+		e->until_ms = n->now_ms + MAX(n->o.worry_ms, FRESH_MS);
+		keep_expected(n, e);
+		(void)machine_seen(n, queue, machine);
 	}
 }
 
@@ -166,14 +202,8 @@ void counts_frame(struct node *n, uint64_t from, const Wire__QueueCounts *w)
 	struct core_count *count;
 
 	if (!w->answer && w->expected) {
-		if (state_queue_of_serial(n->state, w->queue) != NULL &&
-			owner_may_give_to(n, from, w->queue)) {
-			struct expected_worker *e =
-				expected_of(n, (struct expected_key){.queue = w->queue});
-
-			e->until_ms = n->now_ms + MAX(n->o.worry_ms, FRESH_MS);
-			keep_expected(n, e);
-			(void)machine_seen(n, w->queue, machine_id(n, from, w->machine));
+		if (owner_may_give_to(n, from, w->queue)) {
+			counts_note_worker(n, w->queue, machine_id(n, from, w->machine));
 		}
 		return;
 	}

@@ -451,6 +451,7 @@ struct queues {
 
 	struct core_taking *takings; /* utlist; owned */
 	size_t n_expiring;           /* commands of leased_expiry.c that are under way */
+	uint64_t note_leased_ms;     /* of the next machines_note_leased() */
 	uint64_t leased_walk_ms;
 
 	struct view_peer *peers;   /* uthash; owned */
@@ -584,6 +585,10 @@ void counts_turn(struct node *n);
 void counts_tick(struct node *n);
 bool counts_answer(struct node *n); /* true: something was answered */
 bool counts_expect_worker(const struct node *n, uint64_t queue);
+/* On the owner: this machine_id() has a worker of the queue that is busy or pauses. */
+void counts_note_worker(struct node *n, uint64_t queue, uint64_t machine);
+/* Tell the owner at once of the workers that this node expects for its queues. */
+void counts_repeat_expected(struct node *n, uint64_t owner);
 /* What the owner has answered in the last seconds; NULL: nothing. */
 const struct told_counts *counts_told(const struct node *n, uint64_t queue);
 void counts_shutdown(struct node *n);
@@ -712,6 +717,8 @@ struct queue_machine *machine_seen(struct node *n, uint64_t queue, uint64_t id);
 void machine_count(struct node *n, struct delivery *d, int by);
 /* The first machine with workers on the queue, or NULL; `hh.next` leads to the others. */
 struct queue_machine *machines_of(const struct node *n, uint64_t queue);
+/* Note the workers that have a job under a lease, for the queues that this node owns. */
+void machines_note_leased(struct node *n);
 /* Free the records of machines that have had no workers for a while before `now_ms`. */
 void machines_forget(struct node *n, uint64_t now_ms);
 

@@ -156,6 +156,8 @@ struct core_taking *core_pop_to_lease(struct core *c, struct core_pop *pop,
 	w.op.lease.confirm_within_ms = take->confirm_within_ms;
 	w.op.lease.worker = worker_pack(&worker, &packed_worker);
 	w.op.lease.name_hash = hash_of(take->queue);
+	w.op.lease.wanted = (uint64_t *)(uintptr_t)take->wanted.queues; /* only read */
+	w.op.lease.n_wanted = take->wanted.n;
 	leased_send(n, &w.command, taken, t);
 	return t;
 }

@@ -3,7 +3,8 @@
  *
  * A machine has workers while one of them waits for a message or has one in flight, and for
  * BETWEEN_MS after that. A worker that does neither says every second that it is still there:
- * core_queue_expect_worker(). The records are in no log.
+ * core_queue_expect_worker(). The records are in no log. A worker with a job under a lease belongs
+ * to no node, so the owner finds it in the state.
  */
 #include <utlist.h>
 
@@ -80,6 +81,33 @@ void machine_count(struct node *n, struct delivery *d, int by)
 			n, d->of->queue, machine_id(n, d->key.node, d->worker.machine));
 	}
 	note_seen(n, d->machine, by);
+}
+
+static void note_if_owned(struct node *n, uint64_t queue, const struct leased_message *m)
+{
+	if (queue_owner(n, queue) == n->o.raft.id) {
+		counts_note_worker(n, queue, machine_id(n, m->node, m->worker.machine));
+	}
+}
+
+void machines_note_leased(struct node *n)
+{
+	uint64_t noted = 0; /* the messages that one entry has taken have one worker */
+
+	n->queues->note_leased_ms = n->now_ms + CORE_EXPECT_WORKER_MS;
+	for (const struct leased_message *m = state_all_leased(n->state); m != NULL;
+		m = m->hh_public.next) {
+		if (m->index == noted || state_lease(n->state, m->lease) == NULL) {
+			continue;
+		}
+		noted = m->index;
+		if (m->wanted.n == 0) {
+			note_if_owned(n, m->queue->serial, m);
+		}
+		for (size_t i = 0; i < m->wanted.n; i++) {
+			note_if_owned(n, m->wanted.queues[i], m);
+		}
+	}
 }
 
 void machines_forget(struct node *n, uint64_t now_ms)

@@ -91,6 +91,10 @@ static void list_to(struct node *n, uint64_t to, uint64_t asked_ms, const struct
 	if (end == NULL) {
 		pops_ask_anew(n, to);
 	}
+	/* A new owner decides about retries as soon as it has the lists. */
+	if (n->queues->view_new || asked_ms != 0) {
+		counts_repeat_expected(n, to);
+	}
 	held.partial = end != NULL;
 	held.last_pop = end != NULL ? end->number - 1 : n->queues->last_pop;
 	/* Without a live lease, this node holds nothing: the list is empty. */
@@ -401,6 +405,7 @@ static void begin_view(struct node *n)
 {
 	struct view_peer *peer;
 
+	machines_note_leased(n);
 	if (node_uses_any(n, USE_QUEUE) || n->queues->pops_by_number != NULL) {
 		list_to_all(n);
 		n->queues->view_new = false;

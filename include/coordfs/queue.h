@@ -90,6 +90,12 @@ struct core_worker {
 	uint64_t machine; /* for retries: a hash of `host`; 0: the machine is that of its node */
 };
 
+/* The queues that a worker has asked for. While it has a job of one, it is a worker of all. */
+struct core_wanted {
+	uint64_t queues[CHOICE_QUEUES_MAX]; /* the most urgent one first */
+	size_t n;
+};
+
 struct core_queue_worker {
 	struct core_worker worker;
 	uint64_t node;
@@ -119,6 +125,7 @@ typedef void core_count_fn(void *arg, enum status st, const struct core_queue_co
  * core_worker.machine as long as the call is repeated every CORE_EXPECT_WORKER_MS. */
 #define CORE_EXPECT_WORKER_MS 1000u
 void core_queue_expect_worker(struct core *c, uint64_t queue, uint64_t machine);
+void core_queues_expect_worker(struct core *c, const struct core_wanted *wanted, uint64_t machine);
 
 /* Ask the owner, on whichever node. ST_TIMEOUT after a second. */
 struct core_count *core_queue_count(struct core *c, uint64_t queue, core_count_fn *done, void *arg);
@@ -488,6 +495,7 @@ struct core_pop_lease {
 	uint64_t queue_name_hash; /* of the name under which it has asked; 0: unknown */
 	uint64_t pop_tag;         /* random, of the request that took the message; 0: unknown */
 	uint64_t bearer;          /* as in struct core_push, or BEARER_UNKNOWN */
+	struct core_wanted wanted;
 };
 
 void core_pop_set_lease(struct core *c, struct core_pop *pop, const struct core_pop_lease *lease);

@@ -115,6 +115,7 @@ struct core_lease_take {
 	 * the lease keeps them anyway. */
 	uint64_t confirm_within_ms;
 	struct core_name queue; /* the name that the worker knows */
+	struct core_wanted wanted;
 };
 
 /* Right after core_queue_pop(): the pop, and those joined to it, will end only by a return or by

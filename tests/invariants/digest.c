@@ -139,6 +139,7 @@ static void add_leased(uint64_t *h, const struct queue *q)
 			m->worker.pid};
 
 		add_bytes(h, words, sizeof words);
+		add_bytes(h, m->wanted.queues, m->wanted.n * sizeof *m->wanted.queues);
 		add_bytes(h, m->worker.name, strlen(m->worker.name));
 		add_bytes(h, m->worker.host, strlen(m->worker.host));
 	}

@@ -14,6 +14,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "include/coordfs/receipt.h"
 #include "core/cache/caches.h"
 
 static struct core *actor_core(const struct sim_actor *a)
@@ -370,7 +371,12 @@ static void consume(struct sim_actor *a)
 	a->asked_us = a->sim->now_us;
 	a->waits = true;
 	a->pop = core_reader_pop(actor_core(a), info.queue, a->index + 1, how_to_ask(j), popped, a);
-	fetch_ahead(a, info.queue);
+	a->for_lease = roaming_asks_for_lease(a);
+	if (a->for_lease) {
+		core_pop_for_lease(a->pop);
+	} else {
+		fetch_ahead(a, info.queue);
+	}
 	if (!j->ending && rng_permille(&j->rng, 300)) {
 		plan(a, rng_magnitude(&j->rng, 50, 3000 * SIM_MS));
 	} else if (j->moving || queue_of(a)->pauses) {
@@ -435,6 +441,11 @@ static void actor_acts(struct sim_actor *a)
 		trace(a, "leases", a->job, 0);
 		a->fresh = false;
 		return_ahead(a);
+		jobs_go_on(a);
+	} else if (a->for_lease) {
+		trace(a, "returns", a->job, 0);
+		a->fresh = false;
+		core_pop_return(actor_core(a), TAKE(a->pop));
 		jobs_go_on(a);
 	} else if (!jobs_take_batch(a)) {
 		end_job(a);
@@ -569,7 +580,7 @@ void jobs_node_gone(struct sim *s, uint64_t node, bool mount_stays)
 		if (a->node != node) {
 			continue;
 		}
-		if (!mount_stays) {
+		if (!mount_stays || a->for_lease) {
 			a->kept = 0;
 		} else if (a->pop != NULL && !a->waits &&
 			   core_pop_message(actor_core(a), a->pop, &m)) {

@@ -134,6 +134,7 @@ struct sim_actor {
 	uint64_t serial;      /* of the queue that was asked */
 	struct core_pop *pop; /* borrowed: waits, or has a message in hand */
 	bool waits;
+	bool for_lease;  /* `pop` is given to a lease, or returned */
 	bool batches;    /* it waits for further messages behind that of `pop` */
 	unsigned job;    /* in flight, if `pop` is set and `waits` is not */
 	uint64_t place;  /* id of that message */
@@ -326,6 +327,8 @@ void roaming_node_gone(struct sim *s, uint64_t node);
 void roaming_turn(struct sim_node *n);
 /* Perhaps give the push that the producer is about to make a key. */
 void roaming_key_push(struct sim_actor *a, struct core_push *push);
+/* Should the consumer ask as a server does for a worker with a lease? */
+bool roaming_asks_for_lease(const struct sim_actor *a);
 /* Perhaps give the consumer's job to the lease of a roaming worker, which takes the pop. */
 bool roaming_take_job(struct sim_actor *a);
 /* The consumer has got its job: check that no roaming worker has it. */

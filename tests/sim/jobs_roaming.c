@@ -181,6 +181,14 @@ static void taken(void *arg, enum status st)
 	go_on(w);
 }
 
+bool roaming_asks_for_lease(const struct sim_actor *a)
+{
+	const struct sim *s = a->sim;
+
+	return s->jobs->roaming != NULL && !s->jobs->ending && !s->nodes[a->node].options.client &&
+	       rng_permille(dice(s), 300);
+}
+
 bool roaming_take_job(struct sim_actor *a)
 {
 	struct sim *s = a->sim;
@@ -207,8 +215,8 @@ bool roaming_take_job(struct sim_actor *a)
 	plan(w, 3000 * SIM_MS);
 	core_pop_keep(core, a->pop);
 	(void)core_pop_to_lease(core, TAKE(a->pop),
-		&(struct core_lease_take){
-			w->lease, w->confirmed ? 0 : w->ref.ttl_ms, queue_name(s, job_of(w))},
+		&(struct core_lease_take){w->lease, w->confirmed ? 0 : w->ref.ttl_ms,
+			queue_name(s, job_of(w)), {{w->queue}, 1}},
 		taken, call_new(w, a->node));
 	return true;
 }

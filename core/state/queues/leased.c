@@ -32,6 +32,16 @@ void worker_unpack(const Wire__QueueWorker *w, struct core_worker *ret_worker)
 	(void)snprintf(ret_worker->pod, sizeof ret_worker->pod, "%s", w->pod);
 }
 
+struct core_wanted wanted_unpack(const uint64_t *queues, size_t n)
+{
+	struct core_wanted wanted = {.n = MIN(n, CHOICE_QUEUES_MAX)};
+
+	for (size_t i = 0; i < wanted.n; i++) {
+		wanted.queues[i] = queues[i];
+	}
+	return wanted;
+}
+
 /* --- the tables ----------------------------------------------------------------------------- */
 
 const struct leased_message *queue_leased(const struct queue *q, uint64_t id)
@@ -174,6 +184,7 @@ static enum status take(struct state *s, struct queue *q, const Wire__QueueLease
 		.confirm_ms =
 			cmd->confirm_within_ms != 0 ? steady_ms(s) + cmd->confirm_within_ms : 0,
 		.node = state_session(s, s->command->session)->node,
+		.wanted = wanted_unpack(cmd->wanted, cmd->n_wanted),
 		.name_hash = cmd->name_hash};
 	uint64_t account;
 
@@ -266,6 +277,8 @@ void leased_put(struct state_snapshot *snap, const struct queue *q, struct wire_
 		w.worker = worker_pack(&m->worker, &worker);
 		w.worker->node = m->node;
 		w.name_hash = m->name_hash;
+		w.wanted = (uint64_t *)(uintptr_t)m->wanted.queues; /* only read */
+		w.n_wanted = m->wanted.n;
 		snapshot_put(snap, SNAP_RECORD(LEASED_MESSAGE, leased_message, &w), out);
 	}
 }
@@ -280,6 +293,7 @@ bool leased_restore(struct state *s, const Wire__SnapLeasedMessage *w)
 		.index = w->index,
 		.since_ms = w->since_ms,
 		.confirm_ms = w->confirm_ms,
+		.wanted = wanted_unpack(w->wanted, w->n_wanted),
 		.name_hash = w->name_hash};
 
 	if (s->thin || m.queue == NULL || w->worker == NULL || m.attempt == 0 ||

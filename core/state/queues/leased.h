@@ -36,7 +36,8 @@ struct leased_message {
 	uint64_t confirm_ms;
 	uint64_t node; /* of the pop */
 	struct core_worker worker;
-	uint64_t name_hash; /* of the name that the queue had for the worker */
+	struct core_wanted wanted; /* none, if a node of 0.6.0 has passed the delivery on */
+	uint64_t name_hash;        /* of the name that the queue had for the worker */
 	struct leased_account *account;
 	UT_hash_handle hh;        /* queue->leased, by id; the oldest delivery first */
 	UT_hash_handle hh_public; /* state->leased */
@@ -78,5 +79,7 @@ bool leased_restore(struct state *s, const Wire__SnapLeasedMessage *w);
 Wire__QueueWorker *worker_pack(const struct core_worker *worker, Wire__QueueWorker *w);
 /* Accepts NULL. */
 void worker_unpack(const Wire__QueueWorker *w, struct core_worker *ret_worker);
+/* Leaves out the queues for which there is no room. */
+struct core_wanted wanted_unpack(const uint64_t *queues, size_t n);
 
 #endif

@@ -131,7 +131,7 @@ coordctl_goes_on_when_its_lease_ends_during_a_wait() {
 a_message_stays_in_flight_whichever_nodes_die() {
 	local job owner
 	answers 200 .id ask 1 push stays '"messages":["first","second"]'
-	owner=$(getfattr --absolute-names -n user.coordfs.owner --only-values "$(queue 1 stays)")
+	owner=$(owner_of stays)
 	job=$(take "$owner" stays survivor '"ttl":600')
 	mc kill "$owner"
 	wait_until 20 has_no_session $((owner % 3 + 1)) "$owner"
@@ -143,6 +143,40 @@ a_message_stays_in_flight_whichever_nodes_die() {
 	answers 200 '.message == "second"' ask 1 pop stays '"timeout":60,"ttl":600'
 	answers 200 '.message == null' ask 2 pop stays
 	answers 200 .acked ask 3 ack stays "$job"
+}
+
+owner_of() { getfattr --absolute-names -n user.coordfs.owner --only-values "$(queue 1 "$1")"; } # QUEUE
+
+# The owner that has heard of the worker at its pop is gone, and the worker never renews.
+a_busy_worker_is_a_worker_of_all_its_queues() {
+	local owner other job
+	answers 200 .id ask 1 push high '"message":"long"'
+	answers 200 . ask 1 set low '"max_deliveries":2'
+	owner=$(owner_of low)
+	other=$((owner % 3 + 1))
+	answers 200 .id api "$owner" /queue/pop -d '{"queue_names":["high","low"],"lease_id":"busy","ttl":600,"worker_host":"healthy"}'
+	mc stop "$owner"
+	wait_until 20 has_no_session $other "$owner"
+	answers 200 .id ask $other push low '"message":"good"'
+	job=$(take $other low broken '"ttl":600,"worker_host":"broken"')
+	answers 200 .nacked ask $other nack low "$job,\"spare\":\"auto\""
+	answers 200 '.message == null' ask $other pop low '"timeout":2,"worker_host":"broken"'
+	answers 200 '.deliveries == 2' ask $other pop low '"timeout":60,"worker_host":"healthy"'
+	mc start "$owner"
+}
+
+a_dead_server_costs_its_idle_worker_no_delivery() {
+	local owner silent
+	wait_until 20 is_served
+	answers 200 . ask 1 set idle '"max_deliveries":2'
+	owner=$(owner_of idle)
+	silent=$((owner % 3 + 1))
+	take $silent idle idle '"ttl":600' &
+	wait_until 10 is_awaited idle
+	mc kill $silent
+	answers 200 .id ask "$owner" push idle '"message":"x"'
+	answers 200 '.deliveries == 1' ask "$owner" pop idle '"timeout":60'
+	mc start $silent
 }
 
 # The worker asks node 1 first. A clean stop would take a message without a lease at once.
@@ -207,5 +241,7 @@ run_cases \
 	a_pop_that_waits_ends_with_its_lease \
 	coordctl_goes_on_when_its_lease_ends_during_a_wait \
 	a_message_stays_in_flight_whichever_nodes_die \
+	a_busy_worker_is_a_worker_of_all_its_queues \
+	a_dead_server_costs_its_idle_worker_no_delivery \
 	a_job_goes_on_when_its_server_stops \
 	lost_answers_neither_lose_nor_repeat_a_job

@@ -5,6 +5,7 @@
 #include "tests/unit/node/queue_node_fixture.h"
 
 #include "include/coordfs/guess.h"
+#include "include/coordfs/lease.h"
 #include "core/node/internal.h"
 #include "core/queues/internal.h"
 
@@ -447,6 +448,189 @@ static void a_late_return_does_not_undo_the_next_run(void **state)
 	assert_int_equal(died(w), 1);
 }
 
+/* --- a server dies ------------------------------------------------------------------------ */
+
+static void asks_for_lease(struct world *w, uint64_t id, uint64_t queue, struct one *ret_one)
+{
+	*ret_one = (struct one){0};
+	notice(w, id);
+	ret_one->pop = core_queue_pop(core_at(w, id), queue, true, on_popped, ret_one);
+	core_pop_for_lease(ret_one->pop);
+	core_pop_set_worker(ret_one->pop, &(struct core_worker){.name = "w", .machine = 1002});
+	a_while(w);
+}
+
+enum death {
+	DEATH_KILLED,
+	DEATH_RESTARTED,
+	DEATH_STOPPED,
+	DEATH_WITH_ALL,
+	DEATHS_,
+};
+
+static void dies(struct world *w, uint64_t id, enum death how)
+{
+	if (how == DEATH_STOPPED) {
+		node_shutdown(node_at(w, id), 3000);
+	} else if (how == DEATH_WITH_ALL) {
+		for (uint64_t each = 1; each <= 3; each++) {
+			lease_lose(node_at(w, each), "lease-ran-out");
+		}
+	} else {
+		crash(w, id);
+	}
+	if (how == DEATH_RESTARTED) {
+		restart(w, id);
+	}
+}
+
+enum unseen {
+	UNSEEN_ON_ITS_WAY,
+	UNSEEN_ON_ITS_WAY_TO_A_LEASE,
+	UNSEEN_AT_THE_SERVER, /* which has not given it to the lease yet */
+	UNSEENS_,
+};
+
+static void lose_an_unseen_job(enum unseen where, enum death how, uint64_t timeout_ms)
+{
+	struct one idle, next;
+	struct world *w;
+	void *state;
+	uint64_t id, other;
+
+	setup_nodes(&state);
+	w = state;
+	id = consumer(w, 0);
+	other = leader_of(w);
+	set_attr(w, &(struct core_queue_attr){.max_deliveries = 1, .timeout_ms = timeout_ms},
+		CORE_QUEUE_SET_MAX_DELIVERIES | CORE_QUEUE_SET_TIMEOUT);
+	if (where == UNSEEN_ON_ITS_WAY) {
+		waits(w, id, &idle);
+	} else {
+		asks_for_lease(w, id, serial(w, id), &idle);
+	}
+	if (where != UNSEEN_AT_THE_SERVER) {
+		keep(w, owner(w), id, WIRE__FRAME__BODY_QUEUE_GIVE);
+	}
+	push(w, other, "job");
+	assert_int_equal(idle.answers, where == UNSEEN_AT_THE_SERVER);
+	dies(w, id, how);
+	if (how == DEATH_WITH_ALL && idle.answers == 0) { /* the pop would ask again */
+		interrupt_pop(w, id, &idle);
+	}
+	pass(w, 4 * TTL_MS);
+	assert_int_equal(died(w), 0);
+	take(w, other, &next);
+	assert_has(w, other, &next, "job", 1);
+	teardown_nodes(&state);
+}
+
+/* Checks J6. */
+static void a_job_that_no_worker_has_seen_outlives_its_server(void **state)
+{
+	for (enum unseen where = 0; where < UNSEENS_; where++) {
+		for (enum death how = 0; how < DEATHS_; how++) {
+			lose_an_unseen_job(where, how, 0);
+		}
+		lose_an_unseen_job(where, DEATH_KILLED, TTL_MS / 2);
+	}
+}
+
+static void a_last_run_that_has_just_begun_dies_with_its_server(void **state)
+{
+	struct world *w = *state;
+	struct one running;
+
+	set_limit(w, 1);
+	is_busy(w, consumer(w, 0), &running);
+	crash(w, consumer(w, 0));
+	pass(w, 4 * TTL_MS);
+	assert_int_equal(died(w), 1);
+}
+
+/* The log has no such run. */
+static void a_run_counts_that_a_lower_limit_has_made_the_last(void **state)
+{
+	struct world *w = *state;
+	struct one running;
+
+	is_busy(w, consumer(w, 0), &running);
+	set_limit(w, 1);
+	crash(w, consumer(w, 0));
+	pass(w, 4 * TTL_MS);
+	assert_int_equal(died(w), 1);
+}
+
+/* --- workers that are busy with another queue --------------------------------------------- */
+
+static void on_lease(void *arg, enum status st, const struct core_lease *lease,
+	const struct core_lease_lock *lock)
+{
+	on_done(arg, st, lease != NULL ? lease->serial : 0);
+}
+
+static void is_busy_under_a_lease(struct world *w, uint64_t id, const struct core_lease_ref *ref)
+{
+	const struct core_push urgent = {
+		.name = name_of("urgent"), .messages = &(struct core_bytes){"long", 4}, .n = 1};
+	struct one pushed = {0}, lease = {0}, taken = {0}, job;
+	struct core *c = core_at(w, id);
+	struct core_queue_info info;
+
+	notice(w, id);
+	(void)core_queue_push(c, &urgent, on_done, &pushed);
+	(void)core_lease_renew(c, ref, true, on_lease, &lease);
+	pass(w, 1000);
+	assert_answer(&lease, ST_OK);
+	assert_true(core_queue_find(c, urgent.name, &info));
+	asks_for_lease(w, id, info.queue, &job);
+	(void)core_pop_to_lease(c, job.pop,
+		&(struct core_lease_take){lease.result, .queue = urgent.name,
+			.wanted = {{info.queue, serial(w, id)}, 2}},
+		on_popped, &taken);
+	pass(w, GONE_MS);
+	assert_answer(&taken, ST_OK);
+}
+
+/* Checks J8. */
+static void a_worker_with_a_lease_counts_for_all_its_queues_at_any_owner(void **state)
+{
+	const struct core_lease_ref ref = {.owner = "uid:0", .id = "w", .ttl_ms = HOUR_MS};
+	struct world *w = *state;
+	const uint64_t bad = consumer(w, 0);
+	struct one broken, ended = {0};
+
+	is_busy_under_a_lease(w, owner(w), &ref);
+	push(w, bad, "job");
+	fails(w, bad);
+	waits(w, bad, &broken);
+	crash(w, owner(w));
+	pass(w, 4 * TTL_MS + GONE_MS);
+	assert_none(&broken);
+	assert_true(counts_expect_worker(node_at(w, owner(w)), serial(w, bad)));
+	(void)core_lease_end(core_at(w, bad), &ref, 0, on_lease, &ended);
+	pass(w, GONE_MS);
+	assert_has(w, bad, &broken, "job", 2);
+}
+
+static void a_new_owner_knows_the_expected_workers_at_once(void **state)
+{
+	struct world *w = *state;
+	const uint64_t good = consumer(w, 0), bad = consumer(w, good);
+	struct one broken;
+
+	core_queue_expect_worker(core_at(w, good), serial(w, good), 0);
+	push(w, good, "job");
+	fails(w, bad);
+	waits(w, bad, &broken);
+	crash(w, owner(w));
+	for (uint64_t ms = 0; ms < 4 * TTL_MS; ms += CORE_EXPECT_WORKER_MS) {
+		core_queue_expect_worker(core_at(w, good), serial(w, good), 0);
+		pass(w, CORE_EXPECT_WORKER_MS);
+	}
+	assert_none(&broken);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -472,6 +656,11 @@ int main(void)
 		retries_test(a_last_run_outlasts_all_processes),
 		retries_test(a_late_return_does_not_undo_the_next_run),
 		retries_test(a_retry_avoids_the_machine_and_not_the_node_that_served_it),
+		cmocka_unit_test(a_job_that_no_worker_has_seen_outlives_its_server),
+		retries_test(a_last_run_that_has_just_begun_dies_with_its_server),
+		retries_test(a_run_counts_that_a_lower_limit_has_made_the_last),
+		retries_test(a_worker_with_a_lease_counts_for_all_its_queues_at_any_owner),
+		retries_test(a_new_owner_knows_the_expected_workers_at_once),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
