@@ -71,9 +71,11 @@ struct core_lease_op *core_lease_end(struct core *c, const struct core_lease_ref
 	uint64_t serial, core_lease_fn *done, void *arg)
 {
 	Wire__LeaseEnd w = WIRE__LEASE_END__INIT;
-	struct core_lease_op *op = lease_op_begin(
-		node_of_core(c), ref, WIRE_COMMAND(LEASE_END, lease_end, &w), done, arg);
+	struct core_lease_op *op;
 
+	w.by_holder = ref->id[0] != '\0';
+	op = lease_op_begin(
+		node_of_core(c), ref, WIRE_COMMAND(LEASE_END, lease_end, &w), done, arg);
 	op->serial = serial;
 	return op;
 }

@@ -15,6 +15,7 @@
 #include "core/reports/audit.h"
 #include "core/reports/keys.h"
 #include "core/state/access.h"
+#include "core/state/leases/cluster_lease.h"
 
 /* Queues that are compared when a view begins: there may be a million. */
 #define QUEUES_MAX 10000
@@ -75,11 +76,19 @@ void news_local(struct node *n, enum event_kind kind, const struct lock *l, cons
 	}
 }
 
+/* After the notice of a forced release, the holder has no choice. */
+static bool is_given_back(const struct claim *c)
+{
+	return c->of->is_lease && claim_lease(c)->given_back && c->revoked == NULL;
+}
+
 /* The event of the session follows, with the number of its lost locks. */
 void news_dropped(struct node *n, const struct lock *l, const struct claim *c)
 {
+	const enum event_kind of_holder = is_given_back(c) ? EVENT_RELEASED : EVENT_LOST;
+
 	n->news->dropped += c->token != 0 && !c->of->is_lease;
-	news_lock(n, c->token != 0 ? EVENT_LOST : EVENT_CANCELLED, l, c);
+	news_lock(n, c->token != 0 ? of_holder : EVENT_CANCELLED, l, c);
 }
 
 static const char *name_of(const struct core_token *t)

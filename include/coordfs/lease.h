@@ -62,7 +62,8 @@ typedef void core_lease_fn(void *arg, enum status st, const struct core_lease *l
 struct core_lease_op *core_lease_renew(struct core *c, const struct core_lease_ref *ref,
 	bool create, core_lease_fn *done, void *arg);
 /* End a lease, with all that it holds. `serial` 0: the one that `ref` names. Otherwise only this
- * one, and only if it has the `bearer` of `ref`. */
+ * one, and only if it has the `bearer` of `ref`. Only the holder knows the lease's id: without one
+ * in `ref`, events report the locks as lost. */
 struct core_lease_op *core_lease_end(struct core *c, const struct core_lease_ref *ref,
 	uint64_t serial, core_lease_fn *done, void *arg);
 

@@ -276,6 +276,7 @@ enum status cluster_lease_apply(
 		if (cmd->lease->serial != 0 && cmd->lease->bearer != l->bearer) {
 			return ST_NOT_FOUND; /* it has passed to another token */
 		}
+		l->given_back = cmd->lease_end->by_holder;
 		cluster_lease_end(s, l, CLUSTER_LEASE_ENDED);
 		return ST_OK;
 	case WIRE__COMMAND__OP_LOCK_ACQUIRE:

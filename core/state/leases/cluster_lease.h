@@ -30,6 +30,7 @@ struct cluster_lease {
 	uint64_t until_ms; /* of the lease clock: no leader promises more */
 	uint32_t ttl_ms;
 	bool only_locks;   /* no pop or hold has asked for it. A client does not know: false */
+	bool given_back;   /* the command that is being applied ends it for its holder */
 	const char *owner; /* these two point into `key` */
 	const char *id;
 	struct cluster_lease *prev, *next; /* all leases, in no order that nodes share */

@@ -3,12 +3,26 @@
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
+# shellcheck source=tests/lib/api.sh
+. "$(dirname "$0")/../../lib/api.sh"
 
 cluster_up 3
 
 has_nobody() { [ "$(stat -c %s "$(events "$1")")" = 4096 ]; } # NODE: no process has the stream open
 
 lines_are() { [ "$(wc -l <"$1")" = "$2" ]; } # FILE COUNT
+
+a_lease_loses_only_the_locks_that_it_does_not_give_back() {
+	follow leases 3
+	"$BUILD/coordctl" --url "$(url 1)" lock run by-run true
+	post_body 1 /lock/acquire '{"lock_id":"by-end","lease_id":"ends","ttl":600}'
+	post_body 2 /lease/end '{"lease_id":"ends"}'
+	post_body 1 /lock/acquire "{\"lock_id\":\"by-time\",\"lease_id\":\"expires\",\"ttl\":$SLOW}"
+	wait_until 10 saw leases '.lock == "by-time" and .event != "lock.granted"'
+	expect_equal "by-run lock.released by-end lock.released by-time lock.lost" \
+		"$(jq -r 'select((.lock // "" | startswith("by-")) and .event != "lock.granted") | .lock, .event' "$work/leases" | xargs)" "the ends"
+	drop leases
+}
 
 a_reader_sees_every_step_of_a_lock_on_any_node() {
 	follow reader 3
@@ -340,6 +354,7 @@ a_holder_that_polls_is_told_when_somebody_begins_to_wait() {
 
 run_cases \
 	a_reader_sees_every_step_of_a_lock_on_any_node \
+	a_lease_loses_only_the_locks_that_it_does_not_give_back \
 	a_wait_that_is_given_up_is_told \
 	ordinary_tools_read_it \
 	a_changed_value_is_told_on_every_node \
