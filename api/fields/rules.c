@@ -213,6 +213,13 @@ static const char *check_holder(struct fields *f)
 	return NULL;
 }
 
+static bool is_unused_list(
+	const struct field_rule *rule, const struct fields *f, const struct field *given)
+{
+	return rule->replaces != NULL && given->kind == FIELD_LIST && given->len == 0 &&
+	       fields_get(f, rule->replaces) != NULL;
+}
+
 const char *rules_check(const struct field_rule *rules, struct fields *f, uint64_t now_unix_ms)
 {
 	f->rules = rules;
@@ -220,6 +227,9 @@ const char *rules_check(const struct field_rule *rules, struct fields *f, uint64
 		const size_t i = index_of(f, rule->name);
 		struct quantity_error e = {"is missing"};
 
+		if (i < f->n && is_unused_list(rule, f, &f->field[i])) {
+			f->field[i].kind = FIELD_NULL;
+		}
 		if (i < f->n && rule->takes_scalars) {
 			fields_make_text(f, &f->field[i]);
 		}
@@ -256,4 +266,9 @@ uint64_t fields_value(const struct fields *f, const char *name)
 
 	ASSERT(rule != NULL);
 	return field != NULL ? field->value : rule->otherwise;
+}
+
+uint64_t fields_ttl_ms(const struct fields *f)
+{
+	return fields_has(f, "ttl") ? fields_value(f, "ttl") : API_TTL_DEFAULT_MS;
 }

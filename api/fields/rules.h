@@ -30,6 +30,9 @@ struct field_rule {
 	 * resemble it. */
 	bool added_later;
 	bool takes_scalars; /* RULE_TEXT: a number or a boolean stands for its JSON text */
+	/* RULE_LIST: the field in whose place the list stands, or NULL. Beside that field, an empty
+	 * list counts as missing, since generated clients send one. */
+	const char *replaces;
 	/* Only for openapi.json; each may be NULL. */
 	const char *details; /* follows `help` */
 	const char *pattern;
@@ -65,6 +68,8 @@ const char *rules_unknown(const struct fields *f);
 bool fields_has(const struct fields *f, const char *name);
 /* After rules_check(): the value of a number, flag or choice, or its default. */
 uint64_t fields_value(const struct fields *f, const char *name);
+/* After rules_check(): the "ttl", or API_TTL_DEFAULT_MS. */
+uint64_t fields_ttl_ms(const struct fields *f);
 
 /* Read a JSON number or a text as a quantity. `ret_error` may be NULL. */
 bool field_quantity(const struct field *f, const struct quantity *q, uint64_t now_unix_ms,

@@ -36,6 +36,8 @@ def type_of(field: Json) -> Json:
             return {"type": name}
         wide = {"format": "int64"} if name == "integer" and field["max"] >= 2**31 else {}
         return {"type": name} | wide | limits(field, "minimum", "maximum")
+    if "replaces" in field:  # beside that field, the list may be empty
+        field = field | {"min": 0}
     number = {"type": "number"} | limits(field, "minimum", "maximum")
     schemas: dict[str, Json] = {
         "choice": {"type": "string", "enum": field["choices"]},
@@ -60,7 +62,8 @@ def default_of(field: Json) -> Json:
 
 
 def property_of(field: Json) -> Json:
-    text = ". ".join(filter(None, [field["help"], field.get("details"), SCALARS * field["takes_scalars"]]))
+    empty = f"An empty list is ignored beside '{field['replaces']}'" if "replaces" in field else ""
+    text = ". ".join(filter(None, [field["help"], field.get("details"), empty, SCALARS * field["takes_scalars"]]))
     if not text.startswith(tuple(field["choices"])):
         text = text[0].upper() + text[1:]
     pattern = {"pattern": field["pattern"]} if "pattern" in field else {}

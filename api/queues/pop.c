@@ -742,7 +742,7 @@ void api_queue_pop(struct api *a, struct http_request *r, const struct fields *f
 	want.tells_delayed = fields_value(f, "delayed");
 	want.lease.notice = fields_value(f, "notice");
 	want.lease.tentative = fields_value(f, "tentative");
-	want.lease.ttl_ms = api_cap_ttl(a, user.bearer, fields_value(f, "ttl"));
+	want.lease.ttl_ms = api_cap_ttl(a, user.bearer, fields_ttl_ms(f));
 	want.wanted.worker = api_worker(a, r, f);
 	want.wanted.wait = timeout_ms > 0;
 	want.wanted.for_lease = api_has_lease(f);

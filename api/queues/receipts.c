@@ -288,6 +288,7 @@ static bool read_ids(struct receipt_request *e, const struct fields *f)
 	const struct field *id = fields_get(f, "id");
 	const struct field *deliveries = fields_get(f, "deliveries");
 
+	e->receipt.pop_tag = fields_value(f, "pop_tag");
 	e->is_list = e->receipt.verb == CORE_RECEIPT_ACK && fields_get(f, "ids") != NULL;
 	if (e->is_list) {
 		return api_message_ids(e->request, f, &e->ids, &e->receipt.n);
@@ -297,7 +298,6 @@ static bool read_ids(struct receipt_request *e, const struct fields *f)
 	}
 	e->ids = xmemdup(&id->value, sizeof id->value);
 	e->receipt.n = 1;
-	e->receipt.pop_tag = fields_value(f, "pop_tag");
 	if (deliveries != NULL) { /* no delivery has the number 0 */
 		e->receipt.deliveries = deliveries->value != 0 ? deliveries->value : UINT64_MAX;
 	}

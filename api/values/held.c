@@ -35,7 +35,7 @@ uint64_t held_lease_ms(struct api *a, struct http_request *r, const struct field
 {
 	const uint64_t bearer = api_user(a, r).bearer;
 
-	return api_until_expiry(a, bearer, api_cap_ttl(a, bearer, fields_value(f, "ttl")));
+	return api_until_expiry(a, bearer, api_cap_ttl(a, bearer, fields_ttl_ms(f)));
 }
 
 static void renew_or_release(

@@ -147,9 +147,14 @@ a_tag_tells_apart_deliveries_with_one_number() {
 		for verb in renew ack nack bury; do
 			answers 409 '.error == "not_held"' settle $node $verb tagged "$id" "$(receipt_of "$late")"
 		done
+		answers 200 ".not_held == [\"$id\"] and (.acked | not)" \
+			api $node /queue/ack -d "{\"queue_name\":\"tagged\",\"ids\":[\"$id\"],$(receipt_of "$late")}"
 		answers 200 .ttl settle $node renew tagged "$id" "$(receipt_of "$next")"
 	done
 	answers 200 .nacked settle 2 nack tagged "$id" "$(receipt_of "$next")"
+	answers 200 .id api 1 /queue/push -d '{"queue_name":"tagged-batch","messages":["a","b"]}'
+	next=$(pop 1 tagged-batch '"count":2,"ttl":600' | head -n 1 | jq '{queue_name: "tagged-batch", ids: [.messages[].id], pop_tag}')
+	answers 200 '.acked and .not_held == []' api 2 /queue/ack -d "$next"
 }
 
 a_consumer_that_waits_is_served_at_once() {

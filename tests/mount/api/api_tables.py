@@ -246,6 +246,7 @@ REFUSALS = [
     ("/queue/pop", "queue_names", QUEUE | {"queue_names": ["kept"]}),
     *(("/queue/pop", "queue_name", {"queue_names": ["kept", name]}) for name in (1, "", "q" * 256, "..")),
     ("/queue/ack", "id", QUEUE),
+    ("/queue/requeue", "ids", QUEUE | {"ids": []}),  # without a list, it would mean all dead letters
     ("/queue/set", None, QUEUE),
     ("/queue/set", "colour", QUEUE | {"colour": 1}),
     ("/queue/wait", "first_id", QUEUE | {"first_id": 2, "last_id": 1}),

@@ -13,6 +13,7 @@ openapi_has_the_rows() { check openapi; }
 the_manual_has_the_rows() { check manual; }
 a_wrong_request_changes_nothing() { check refusals; }
 each_way_in_has_the_limits_of_the_rows() { check limits; }
+defaults_and_empty_lists_change_no_request() { "$BUILD/tests/mount/mount_tables" | python3 "$SOURCE/tests/mount/api/api_defaults.py" "127.0.0.1:$((port + 16))"; }
 
 cluster_up 1
 run_cases \
@@ -20,4 +21,5 @@ run_cases \
 	openapi_has_the_rows \
 	the_manual_has_the_rows \
 	a_wrong_request_changes_nothing \
+	defaults_and_empty_lists_change_no_request \
 	each_way_in_has_the_limits_of_the_rows

@@ -37,6 +37,7 @@ static void add_field(struct json *j, const struct field_rule *r)
 	json_bool(j, "takes_scalars", r->takes_scalars);
 	add_if_set(j, "help", r->help);
 	add_if_set(j, "details", r->details);
+	add_if_set(j, "replaces", r->replaces);
 	add_if_set(j, "pattern", r->pattern);
 	add_if_set(j, "json_type", r->json_type);
 	json_open(j, "choices", '[');

@@ -136,7 +136,7 @@ static void times_are_seconds_or_texts_within_a_range(void **state)
 	assert_int_equal(value_of("/queue/pop", "timeout", "1e-12"), 1);
 	assert_int_equal(value_of("/queue/pop", "timeout", "\"5\""), 5000);
 	assert_int_equal(value_of("/queue/pop", "timeout", "\"1m 30s\""), 90000);
-	assert_int_equal(value_of("/queue/pop", "ttl", "null"), 30000);
+	assert_int_equal(value_of("/cache/read", "timeout", "null"), 60000);
 	assert_int_equal(value_of("/queue/push", "at", "9999999999.999"), 9999999999999);
 	for (size_t i = 0; i < ARRAY_SIZE(bad); i++) {
 		assert_int_equal(value_of("/queue/pop", "timeout", bad[i]), REFUSED);
