@@ -4,6 +4,7 @@
 #include "ctl/queues/id_ranges.h"
 
 #include <signal.h>
+#include <stdio.h>
 
 #include "ctl/ctl.h"
 #include "ctl/queues/message.h"
@@ -53,7 +54,7 @@ bool id_ranges_have(const struct id_ranges *r, uint64_t id)
 	return i < r->n;
 }
 
-struct id_range id_range_parse(const char *word)
+static struct id_range parse(const char *word)
 {
 	CLEANUP(freep) char *text = xstrdup(word);
 	char *last = text;
@@ -71,4 +72,28 @@ struct id_range id_range_parse(const char *word)
 		ctl_usage("'%s' is not the first and the last id of one push", word);
 	}
 	return range;
+}
+
+static void read_input(struct id_ranges *r)
+{
+	const uint64_t before = r->count;
+	char word[64];
+
+	while (scanf("%63s", word) == 1) {
+		id_ranges_add(r, parse(word));
+	}
+	if (r->count == before || ferror(stdin)) {
+		ctl_usage("- needs the ids of the jobs on standard input");
+	}
+}
+
+void id_ranges_read(struct id_ranges *r, char *const *words)
+{
+	for (; *words != NULL; words++) {
+		if (strcmp(*words, "-") == 0) {
+			read_input(r);
+		} else {
+			id_ranges_add(r, parse(*words));
+		}
+	}
 }

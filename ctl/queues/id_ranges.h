@@ -26,7 +26,8 @@ void id_ranges_add(struct id_ranges *r, struct id_range range);
 void id_ranges_drop(struct id_ranges *r, uint64_t n);
 bool id_ranges_have(const struct id_ranges *r, uint64_t id);
 
-/* Read ID or FIRST-LAST. Ends the process if the word is neither. */
-struct id_range id_range_parse(const char *word);
+/* Add each word up to NULL: ID, FIRST-LAST, or - for such words on standard input. Ends the process
+ * at any other word. */
+void id_ranges_read(struct id_ranges *r, char *const *words);
 
 #endif

@@ -5,6 +5,7 @@
 
 #include "include/coordfs/queue.h"
 #include "ctl/ctl.h"
+#include "ctl/queues/id_ranges.h"
 #include "ctl/queues/message.h"
 #include "ctl/queues/missing.h"
 
@@ -41,12 +42,19 @@ int ctl_queue_resume(const struct ctl *ctl)
 
 /* --- remove, requeue ------------------------------------------------------------------- */
 
-static cJSON *body_with_ids(const char *queue, char **ids, size_t n)
+/* Move as many ids as one request takes from `ids` into a body. */
+static cJSON *take_ids(const char *queue, struct id_ranges *ids)
 {
 	cJSON *body = message_queue(queue);
+	cJSON *list = cJSON_AddArrayToObject(body, "ids");
 
-	(void)cJSON_AddItemToObject(
-		body, "ids", cJSON_CreateStringArray((const char *const *)ids, (int)n));
+	for (size_t i = 0; i < CORE_MOVE_MAX && ids->count > 0; i++) {
+		char id[24];
+
+		(void)snprintf(id, sizeof id, "%llu", (unsigned long long)ids->all[ids->at].first);
+		(void)cJSON_AddItemToArray(list, cJSON_CreateString(id));
+		id_ranges_drop(ids, 1);
+	}
 	return body;
 }
 
@@ -92,16 +100,14 @@ static uint64_t tell_kept(const struct answer *a, const char *queue)
 static int move_some(const struct ctl *ctl, char **words, bool requeue)
 {
 	CLEANUP(client_freep) struct client *c = client_new(ctl->socket);
-	char **ids = words + 1;
-	uint64_t count = 0, kept = 0;
-	size_t n = 0;
+	CLEANUP(id_ranges_fini) struct id_ranges ids = {0};
+	uint64_t count = 0, kept = 0, n;
 
-	for (; ids[n] != NULL; n++) {
-		message_check_id(ids[n]);
-	}
-	for (size_t i = 0; i < n; i += CORE_MOVE_MAX) {
+	id_ranges_read(&ids, words + 1);
+	n = ids.count;
+	while (ids.count > 0) {
 		struct answer a = message_ask(c, requeue ? "/queue/requeue" : "/queue/remove",
-			body_with_ids(words[0], ids + i, MIN(n - i, CORE_MOVE_MAX)), words[0]);
+			take_ids(words[0], &ids), words[0]);
 
 		count += answer_u64(&a, "count");
 		kept += tell_kept(&a, words[0]);
@@ -110,7 +116,7 @@ static int move_some(const struct ctl *ctl, char **words, bool requeue)
 	}
 	print_count(ctl, requeue ? "requeued" : "removed", count);
 	if (count + kept < n) {
-		const size_t unknown = n - (size_t)(count + kept);
+		const size_t unknown = (size_t)(n - count - kept);
 
 		ctl_fail(CTL_NO, "%s: %zu of the ids %s of no %s", words[0], unknown,
 			unknown == 1 ? "is" : "are",

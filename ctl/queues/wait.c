@@ -167,31 +167,12 @@ static int wait_for_queue(const struct ctl *ctl, struct client *c)
 
 /* --- for some jobs --------------------------------------------------------------------- */
 
-static void read_ids(struct id_ranges *ids)
-{
-	const uint64_t before = ids->count;
-	char word[64];
-
-	while (scanf("%63s", word) == 1) {
-		id_ranges_add(ids, id_range_parse(word));
-	}
-	if (ids->count == before || ferror(stdin)) {
-		ctl_usage("- needs the ids of the jobs on standard input");
-	}
-}
-
 static int wait_for_ids(const struct ctl *ctl, struct client *c)
 {
 	CLEANUP(id_ranges_fini) struct id_ranges ids = {0};
 	struct batch *b;
 
-	for (char *const *word = ctl->operands + 1; *word != NULL; word++) {
-		if (strcmp(*word, "-") == 0) {
-			read_ids(&ids);
-		} else {
-			id_ranges_add(&ids, id_range_parse(*word));
-		}
-	}
+	id_ranges_read(&ids, ctl->operands + 1);
 	b = batch_new(ctl, wait_begin(ctl, c));
 	for (size_t i = 0; i < ids.n; i++) {
 		batch_add(b, ids.all[i]);

@@ -205,7 +205,18 @@ a_push_learns_of_a_purge_while_its_node_was_away() {
 	wait "$spared"
 }
 
+ranges_of_ids_are_removed() {
+	local first
+	first=$(jq -n '{queue_name: "ranges", messages: [range(5000) | tostring]}' | post_body 1 /queue/push @- | jq -r .id)
+	expect_status 2 ctl queue remove ranges "$first" "$((first + 1))-$first"
+	expect_equal "4201 messages" "$(ctl queue remove ranges "$first-$((first + 4199))" $((first + 4999)))" "the first answer"
+	expect_equal "798 messages" "$(ctl queue remove ranges - <<<" $((first + 4201))-$((first + 4998))")" "the second answer"
+	expect_status 1 ctl queue remove ranges "$first-$((first + 1))"
+	expect_equal 4200 "$(ctl queue pop -n ranges)" "the message that is left"
+}
+
 run_cases \
+	ranges_of_ids_are_removed \
 	a_push_fails_if_another_queue_takes_the_name \
 	a_push_fails_if_its_jobs_are_purged \
 	a_push_fails_if_one_job_is_removed \
