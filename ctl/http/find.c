@@ -1,6 +1,7 @@
 /*
  * find.c - finds the node to use if no socket is given: that of a cluster's name or mount point,
- * or the only one running on this machine. Prints its authority.
+ * the one that this machine is set up with, or else the only one running here. Prints its
+ * authority.
  *
  * The kernel lists all listening Unix sockets. A node's socket is called http.sock, and the node's
  * identity, or that of a client mount, is in the same directory. A container sees neither that list
@@ -282,13 +283,20 @@ static char *only_socket(bool may_lack)
 	exit(CTL_FAILED);
 }
 
+/* `init` and `join` leave one of these files, and `leave` deletes it. */
+static bool is_set_up(void)
+{
+	return access(MACHINE_DIR "/identity", F_OK) == 0 ||
+	       access(MACHINE_DIR "/client", F_OK) == 0;
+}
+
 /* With `may_lack`, returns NULL if there is no node or no mount. */
 static char *find(const struct ctl *ctl, bool may_lack)
 {
 	const char *cluster = ctl->cluster != NULL ? ctl->cluster : getenv("COORDFS_CLUSTER");
 
 	if (cluster == NULL) {
-		return only_socket(may_lack);
+		return is_set_up() ? xstrdup(MACHINE_SOCKET) : only_socket(may_lack);
 	}
 	return strchr(cluster, '/') != NULL ? socket_of_mount(cluster, may_lack)
 					    : socket_of_name(cluster);

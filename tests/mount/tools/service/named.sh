@@ -58,9 +58,15 @@ coordctl join --client --name b "$server" "$token"
 [ "$(cat /var/lib/coordfs-clusters/b/coordd.pid)" = "$pid" ]
 
 # where OPTION...: prints which cluster coordctl asks.
-where() { coordctl "$@" --json queue peek where | grep -o -e near -e far; }
+where() { coordctl "$@" --json queue peek where | grep -o -e near -e far -e demo; }
+
+# A demo runs beside the machine's node.
+coordd --dir /run/demo --secret-file /run/secret --id 1 --peers 1=127.0.0.1:7202 --http off 2>/run/demo.log &
+demo=$!
+until coordctl --socket /run/demo/http.sock queue push where demo; do kill -0 $demo && sleep 0.05; done
 
 [ "$(where)" = near ]
+[ "$(COORDFS_SOCKET=/run/demo/http.sock where)" = demo ]
 [ "$(where --cluster /mnt/coord/)" = near ]
 [ "$(where --cluster b)" = far ]
 [ "$(cd /mnt && where --cluster ./coord-b)" = far ]
@@ -74,7 +80,13 @@ setpriv --reuid 65534 test -w /var/lib/coordfs-clusters/b/http.sock
 # A command for the usual cluster never goes to the other one.
 umount /mnt/coord
 while [ -e /var/lib/coordfs/coordd.pid ]; do sleep 0.05; done
+refused 125 "no node at /var/lib/coordfs/http.sock" coordctl lock run x -- true
+mount -t tmpfs none /var/lib/coordfs # on a machine without a set-up, coordctl searches
+[ "$(where)" = demo ]
+kill $demo
+wait $demo
 refused 125 "choose one with --cluster" coordctl lock run x -- true
+umount /var/lib/coordfs
 
 # The limits need capabilities that a container may lack.
 sed -i "/network-online/d; /^LimitNOFILE/d; /^OOMScoreAdjust/d; s|=[^ ]*/bin/coord|=$1/bin/coord|
