@@ -5,9 +5,12 @@
  * Each request names the version that was seen last, or for a directory the last cursor, and the
  * node answers when there is news. So no change is missed while a command runs or the node
  * restarts, but several may be seen as one.
+ *
+ * A refusal ends the watch only at its first read. Later, the watch waits until it may read again.
  */
 #include <errno.h>
 #include <inttypes.h>
+#include <poll.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -40,6 +43,7 @@ struct watch {
 	const struct ctl *ctl;
 	char **command;          /* NULL: print */
 	struct listing *listing; /* as of the last look; empty unless the key is a directory */
+	bool has_read;           /* a look has found the key, or found it missing */
 };
 
 /* --- asking ---------------------------------------------------------------------------- */
@@ -74,6 +78,11 @@ static struct answer ask_for_value(
 	return a;
 }
 
+static bool is_refusal(const struct answer *a)
+{
+	return a->status != 200 && !answer_says(a, status_name(ST_NOT_FOUND));
+}
+
 /* Bring the listing up to date. Returns its last page. */
 static struct answer ask_for_listing(
 	const struct watch *w, const struct sight *since, uint64_t wait_ms)
@@ -85,35 +94,52 @@ static struct answer ask_for_listing(
 
 	while (pages_next(&p)) {
 		client_need_status(w->client, &p.page);
-		listing_update(w->listing, p.page.json);
+		if (!is_refusal(&p.page)) {
+			listing_update(w->listing, p.page.json);
+		}
 	}
 	last = p.page;
 	p.page = (struct answer){0};
 	return last;
 }
 
-/* See what the key is, after waiting up to `wait_ms` for it to differ from `since`. */
-static struct sight look(const struct watch *w, const struct sight *since, uint64_t wait_ms)
+/* Replace the answer of `s`. Returns NULL, or why the key cannot be read now. */
+static const char *ask(
+	const struct watch *w, struct sight *s, const struct sight *since, uint64_t wait_ms)
+{
+	for (unsigned turns = 0; turns < TURNS_MAX; turns++) {
+		answer_fini(&s->answer);
+		s->answer = s->directory ? ask_for_listing(w, since, wait_ms)
+					 : ask_for_value(w, w->key, since, wait_ms);
+		if (!answer_says(
+			    &s->answer, status_name(s->directory ? ST_NOT_FOUND : ST_IS_DIR))) {
+			return is_refusal(&s->answer) ? answer_message(&s->answer) : NULL;
+		}
+		s->directory = !s->directory;
+	}
+	return "it keeps changing between a value and a directory";
+}
+
+/* See what the key is, after waiting up to `wait_ms` for it to differ from `since`. A node refuses
+ * without waiting, so a refused key is polled. As with a missing value, a refusal is reported only
+ * if it lasts for BLANK_MS: install(1) makes each file private at first. */
+static struct sight look(struct watch *w, const struct sight *since, uint64_t wait_ms)
 {
 	struct sight s = {.directory = w->key[0] == '\0' || (since != NULL && since->directory)};
+	const char *refusal = ask(w, &s, since, wait_ms);
 
-	for (unsigned turns = 0;; turns++) {
-		if (turns == TURNS_MAX) {
-			ctl_fail(CTL_FAILED, "%s keeps changing between a value and a directory",
-				w->key);
+	for (uint64_t polls = 0; refusal != NULL; polls++) {
+		if (!w->has_read || s.answer.status == 401) { /* 401 is not about the key */
+			ctl_fail(CTL_FAILED, "%s: %s", w->key, refusal);
 		}
-		s.answer = s.directory ? ask_for_listing(w, since, wait_ms)
-				       : ask_for_value(w, w->key, since, wait_ms);
-		if (s.directory ? !answer_says(&s.answer, status_name(ST_NOT_FOUND))
-				: !answer_says(&s.answer, status_name(ST_IS_DIR))) {
-			break;
+		if (polls == 1) {
+			(void)fprintf(
+				stderr, "coordctl: %s: %s; the watch goes on\n", w->key, refusal);
 		}
-		answer_fini(&s.answer);
-		s.directory = !s.directory;
+		(void)poll(NULL, 0, BLANK_MS);
+		refusal = ask(w, &s, since, 0);
 	}
-	if (s.answer.status != 200 && !answer_says(&s.answer, status_name(ST_NOT_FOUND))) {
-		ctl_fail(CTL_FAILED, "%s: %s", w->key, answer_message(&s.answer));
-	}
+	w->has_read = true;
 	(void)snprintf(s.version, sizeof s.version, "%s",
 		s.answer.status == 200 ? ctl_text(s.answer.json, "version") : "0");
 	if (s.version[0] == '\0') {
@@ -133,7 +159,7 @@ static bool is_blank(const struct sight *s)
 	return !s->directory && ctl_text(s->answer.json, "value")[0] == '\0';
 }
 
-static void settle(const struct watch *w, struct sight *s)
+static void settle(struct watch *w, struct sight *s)
 {
 	const uint64_t began_ms = ctl_now_ms();
 
@@ -280,7 +306,8 @@ int ctl_watch(const struct ctl *ctl)
 		if (retry_at_ms == 0) {
 			listing_forget_changes(w.listing);
 		}
-		now = look(&w, &told, retry_at_ms != 0 ? ctl_left_ms(retry_at_ms) : WAIT_MS);
+		now = look(&w, w.has_read ? &told : NULL,
+			retry_at_ms != 0 ? ctl_left_ms(retry_at_ms) : WAIT_MS);
 		if (differ(&now, &told)) {
 			settle(&w, &now);
 		}

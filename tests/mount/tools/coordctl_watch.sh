@@ -46,6 +46,43 @@ links_are_followed() {
 	expect_status 125 ctl watch out
 }
 
+watching_as_nobody() { # ARGUMENT...
+	[ "$(id -u)" = 0 ] || skip "needs root"
+	in_new_dir
+	# That user may be unable to search the paths of the program and of the socket.
+	setpriv --reuid 65534 --regid 65534 --clear-groups /proc/self/fd/7 --socket /proc/self/fd/8/http.sock watch -c "$@" \
+		7<"$BUILD/coordctl" 8<"$cluster/node2" >seen 2>said &
+}
+
+has_said() { [ "$(grep -c 'the watch goes on' said)" = "$1" ]; } # COUNT
+
+a_refusal_of_the_value_ends_no_watch() {
+	local spoil n=0
+	ctl put spoilt/v 0
+	watching_as_nobody --skip-empty spoilt/v -- sh -c 'echo "$COORDFS_VALUE"'
+	sees 0
+	for spoil in 'install -m 600 /dev/null new' 'head -c 2200000 /dev/zero >new' 'ln -s loop loop && ln -s loop new' 'ln -s ../../locks new' \
+		'chmod 700 . && cp v new'; do
+		(cd "$cache/spoilt" && eval "$spoil" && mv -T new v)
+		wait_until 10 has_said $((++n))
+		echo $n >"$cache/spoilt/new"
+		mv -T "$cache"/spoilt/{new,v}
+		chmod 755 "$cache/spoilt"
+		sees "$(seq -s ' ' 0 $n)"
+	done
+}
+
+a_refusal_of_the_directory_repeats_no_name() {
+	ctl put closed/a 1
+	watching_as_nobody closed
+	sees a
+	chmod 700 "$cache/closed"
+	ctl put closed/b 1
+	wait_until 10 has_said 1
+	chmod 755 "$cache/closed"
+	sees "a b"
+}
+
 a_directory_is_watched() {
 	mkdir -p "$cache/app/sub"
 	watching app/
@@ -212,6 +249,8 @@ cluster_up 2
 run_cases \
 	a_name_that_is_made_again_is_not_seen_empty \
 	links_are_followed \
+	a_refusal_of_the_value_ends_no_watch \
+	a_refusal_of_the_directory_repeats_no_name \
 	a_directory_is_watched \
 	no_last_state_of_a_tree_is_missed \
 	a_large_directory_is_watched \
