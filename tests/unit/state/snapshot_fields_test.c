@@ -230,6 +230,7 @@ static void apply_to_both(struct state *restored)
 	if (of == NULL || index <= NODES) {
 		c->op_case = WIRE__COMMAND__OP_SESSION_OPEN;
 		c->session_open = random_message(&wire__session_open__descriptor);
+		c->session_open->client &= original->members != NULL; /* a server comes first */
 	} else {
 		if (random_below(6) == 0) { /* so that locks get waiters */
 			c->op_case = WIRE__COMMAND__OP_LOCK_ACQUIRE;
