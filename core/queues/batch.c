@@ -127,6 +127,7 @@ struct core_batch *core_pop_more(struct core *c, struct core_pop *first, size_t 
 		b->parts[i].pop = core_queue_pop(c, first->queue, false, popped, &b->parts[i]);
 		b->parts[i].pop->first = first->number;
 		b->parts[i].pop->for_lease = first->for_lease;
+		b->parts[i].pop->worker.machine = first->worker.machine;
 	}
 	return b;
 }

@@ -135,7 +135,8 @@ static bool wants_the_same(const struct core_pop *p, const struct core_pop *next
 	return next != NULL && next->state == POP_QUEUED && next->queue == p->queue &&
 	       next->reader == p->reader && next->wait == p->wait && next->ahead == p->ahead &&
 	       next->for_lease == p->for_lease && next->asked_ms == p->asked_ms &&
-	       p->worker.name[0] == '\0' && next->worker.name[0] == '\0';
+	       next->worker.machine == p->worker.machine && p->worker.name[0] == '\0' &&
+	       next->worker.name[0] == '\0';
 }
 
 /* Ask for `p`, and for the pops behind it that want the same. Returns the next pop with work. */

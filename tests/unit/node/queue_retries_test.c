@@ -393,6 +393,26 @@ static void a_retry_avoids_the_machine_and_not_the_node_that_served_it(void **st
 	assert_has(w, 2, &other, "job", 2);
 }
 
+static void on_batch(void *arg)
+{
+	on_popped(arg, ST_OK);
+}
+
+static void a_batch_is_at_the_machine_of_its_worker(void **state)
+{
+	struct world *w = *state;
+	struct one first, batch = {0};
+
+	push(w, 1, "a");
+	push(w, 1, "b");
+	asks_from(w, 2, 1001, &first);
+	assert_non_null(core_pop_more(core_at(w, 2), first.pop, 1, 100, on_batch, &batch));
+	a_while(w);
+	assert_answer(&batch, ST_OK);
+	assert_int_equal(core_pop_machine(core_pop_joined(first.pop)), 1001);
+	assert_null(machines_of(node_at(w, owner(w)), serial(w, 1))->hh.next);
+}
+
 static void restart_all(struct world *w)
 {
 	for (uint64_t id = 1; id <= 3; id++) {
@@ -656,6 +676,7 @@ int main(void)
 		retries_test(a_last_run_outlasts_all_processes),
 		retries_test(a_late_return_does_not_undo_the_next_run),
 		retries_test(a_retry_avoids_the_machine_and_not_the_node_that_served_it),
+		retries_test(a_batch_is_at_the_machine_of_its_worker),
 		cmocka_unit_test(a_job_that_no_worker_has_seen_outlives_its_server),
 		retries_test(a_last_run_that_has_just_begun_dies_with_its_server),
 		retries_test(a_run_counts_that_a_lower_limit_has_made_the_last),
