@@ -92,6 +92,16 @@ static void record(struct retry *r, const struct try_report *t, bool is_forbidde
 	}
 }
 
+/* Only every other try follows a probe. A proxy that alternates between two nodes would otherwise
+ * send all probes to the healthy one, and all tries to the other. */
+static enum retry_step after_503(struct retry *r)
+{
+	if (++r->n_unavailable >= UNAVAILABLE_MAX) {
+		return RETRY_END;
+	}
+	return r->n_endpoints == 1 && r->n_unavailable % 2 == 0 ? RETRY_NOW : RETRY_IF_HEALTHY;
+}
+
 /* For a call that does not wait for the end of an outage: only bridge the failure of one node. */
 static enum retry_step bridge(struct retry *r, const struct try_report *t)
 {
@@ -111,14 +121,14 @@ static enum retry_step bridge(struct retry *r, const struct try_report *t)
 	}
 	/* A node without a session has done nothing, so another node may get any request. */
 	if (t->end == TRY_STARTING && r->n_endpoints > 0) {
-		return ++r->n_unavailable < UNAVAILABLE_MAX ? RETRY_IF_HEALTHY : RETRY_END;
+		return after_503(r);
 	}
 	if (!is_worth_repeating(r) || spent_ms >= CALL_PATIENCE_MS || t->end == TRY_BUSY ||
 		t->end == TRY_STOPPED || t->end == TRY_TIMED_OUT) {
 		return RETRY_END;
 	}
 	if (t->end == TRY_STARTING || t->end == TRY_UNAVAILABLE) {
-		return ++r->n_unavailable < UNAVAILABLE_MAX ? RETRY_IF_HEALTHY : RETRY_END;
+		return after_503(r);
 	}
 	return r->in_doubt && is_node ? RETRY_AFTER_PAUSE : RETRY_END;
 }

@@ -163,6 +163,15 @@ static void the_time_to_connect_doubles_with_each_round(void **state)
 	}
 }
 
+static void probes_and_tries_do_not_alternate_behind_a_proxy(void **state)
+{
+	struct retry r = {&(struct call){0}, ROUTE_READ, 1, .deadline_ms = DEADLINE_MS};
+	const struct try_report t = {TRY_UNAVAILABLE, SENT};
+
+	assert_int_equal(retry_decide(&r, &t), RETRY_IF_HEALTHY);
+	assert_int_equal(retry_decide(&r, &t), RETRY_NOW);
+}
+
 static void the_route_gives_the_class_unless_the_call_does(void **state)
 {
 	cJSON body = {0};
@@ -182,6 +191,7 @@ int main(void)
 		cmocka_unit_test(the_first_try_is_judged_by_the_table),
 		cmocka_unit_test(each_call_ends_in_time_and_hides_no_effect),
 		cmocka_unit_test(only_a_try_that_can_be_repeated_counts_as_slow),
+		cmocka_unit_test(probes_and_tries_do_not_alternate_behind_a_proxy),
 		cmocka_unit_test(a_second_node_or_many_tries_confirm_a_refusal),
 		cmocka_unit_test(the_time_to_connect_doubles_with_each_round),
 	};
