@@ -1,10 +1,10 @@
 /*
  * ctl.h - what the commands of coordctl have in common.
  *
- * coordctl is an ordinary client: it speaks HTTP with one node (docs/http-api.md), over the socket
- * in the node's directory or over the network, and uses no other source of information. Only `ca`,
- * which reads a file beside the socket, and the commands that set up this machine (machine.h) do
- * more.
+ * coordctl is an ordinary client: it speaks HTTP with one node (docs/reference/http-api.md), over
+ * the socket in the node's directory or over the network, and uses no other source of information.
+ * Only `ca`, which reads a file beside the socket, and the commands that set up this machine
+ * (machine.h) do more.
  */
 #ifndef COORDFS_CTL_CTL_H
 #define COORDFS_CTL_CTL_H

@@ -76,7 +76,7 @@ void fs_close(struct fs *fs, void (*closed)(void *ctx), void *ctx);
 /* Only unmount, lazily: the process is about to end at once, and no other one will follow. */
 void fs_abandon(struct fs *fs);
 
-/* --- a successor takes the mount over: see docs/takeover.md ----------------------------------- */
+/* --- a successor takes the mount over: see docs/internals/takeover.md ------------------------- */
 
 /* Rehearses a takeover with the libfuse of this process, without touching any mount. Call this only
  * while the process has none. -errno: it would fail, and `err` says why. */

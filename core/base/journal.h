@@ -1,6 +1,6 @@
 /*
  * journal.h - the core's part of the journal, the memory that outlives the process: what it saves
- * there, and what a node starts with. See docs/takeover.md.
+ * there, and what a node starts with. See docs/internals/takeover.md.
  */
 #ifndef COORDFS_BASE_JOURNAL_H
 #define COORDFS_BASE_JOURNAL_H

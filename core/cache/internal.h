@@ -26,9 +26,10 @@
  *   info.c    counters, states
  *
  * Main memory is the replicated state. A line is the right to decide about one name
- * (docs/decisions/0013); its home is the node that grants it. The content of a line is this node's
- * copy of the state, or the image of the value if there is one: a line with an image is modified.
- * If the state has only places in the store, a request for the line waits for the bytes as well.
+ * (docs/internals/decisions/0013); its home is the node that grants it. The content of a line is
+ * this node's copy of the state, or the image of the value if there is one: a line with an image is
+ * modified. If the state has only places in the store, a request for the line waits for the bytes
+ * as well.
  *
  *            want                    grant                 change
  *   INVALID ------> (home: others ---------> EXCLUSIVE <----------> with images

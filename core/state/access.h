@@ -1,6 +1,6 @@
 /*
  * access.h - which right each command and each object needs: turns the numbers in a request into
- * names, and asks rights_allow() (docs/decisions/0041).
+ * names, and asks rights_allow() (docs/internals/decisions/0041).
  *
  * Each function takes rights that may be NULL. If it refuses, `ret_lacks` has the missing right.
  */

@@ -1,8 +1,8 @@
 /*
  * stored.h - the place of bytes that the state refers to but does not contain.
  *
- * With a store (docs/decisions/0016), a node first puts what it pushes or writes there, as one
- * thing with parts; the log gets only the thing's number. Nothing in state/ reads the store.
+ * With a store (docs/internals/decisions/0016), a node first puts what it pushes or writes there,
+ * as one thing with parts; the log gets only the thing's number. Nothing in state/ reads the store.
  */
 #ifndef COORDFS_STATE_STORED_H
 #define COORDFS_STATE_STORED_H

@@ -3,7 +3,7 @@
  *
  * Where the env has a store, the bytes of pushes to queues and of writes to values are put there
  * first. When they are durable, the log gets a reference to them (core/state/stored.h,
- * docs/decisions/0016). So the log decides what exists; the store only keeps bytes.
+ * docs/internals/decisions/0016). So the log decides what exists; the store only keeps bytes.
  *
  * A thing in the store has a name that is never used again: the cluster, the incarnation of the
  * session under which it was put, and a number. The parts of a thing are dropped as they leave the

@@ -3,7 +3,7 @@
  *
  * A fencing token is made of a log index, and must be larger than those of every cluster before.
  * The backup knows neither how far its cluster went on, nor whether it was restored before. So the
- * index follows the clock: see docs/decisions/0015.
+ * index follows the clock: see docs/internals/decisions/0015.
  */
 #ifndef COORDFS_DAEMON_DISK_RESTORE_INDEX_H
 #define COORDFS_DAEMON_DISK_RESTORE_INDEX_H

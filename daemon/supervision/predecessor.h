@@ -1,6 +1,6 @@
 /*
  * predecessor.h - what this process inherits from the node's previous one, however that has ended:
- * the journal, and perhaps the mount. See docs/takeover.md.
+ * the journal, and perhaps the mount. See docs/internals/takeover.md.
  */
 #ifndef COORDFS_DAEMON_SUPERVISION_PREDECESSOR_H
 #define COORDFS_DAEMON_SUPERVISION_PREDECESSOR_H

@@ -3,7 +3,7 @@
  *
  * No notification makes the kernel lower the size of an inode. Only an answer does, and the kernel
  * does not report whether it has used an answer. So coordd asks the question itself, and then reads
- * the size in the inode (docs/decisions/0014).
+ * the size in the inode (docs/internals/decisions/0014).
  *
  * A thread cannot ask: if coordd were killed, that thread would wait for the answer, and the
  * successor for the end of the thread.

@@ -33,10 +33,11 @@
  * Programs on this node see each write(2) at once. Other nodes wait for a value that was just
  * created or emptied until its writer closes it: core_cache_release().
  *
- * A value has one inode, and the kernel looks its name up at each path walk (docs/decisions/0014).
- * The exception: if the value is emptied and rewritten elsewhere while programs here have it open
- * for reading, these programs keep the inode, and lookups get a new one with another number. The
- * kernel has one size and one set of pages for an inode, so it could not show both versions.
+ * A value has one inode, and the kernel looks its name up at each path walk
+ * (docs/internals/decisions/0014). The exception: if the value is emptied and rewritten elsewhere
+ * while programs here have it open for reading, these programs keep the inode, and lookups get a
+ * new one with another number. The kernel has one size and one set of pages for an inode, so it
+ * could not show both versions.
  */
 #ifndef COORDFS_FS_CACHED_H
 #define COORDFS_FS_CACHED_H

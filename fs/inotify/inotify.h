@@ -3,7 +3,8 @@
  *
  * The kernel raises events only for system calls on its own machine. So a worker, which is a child
  * process, repeats each change as a call on the mount. The loop answers the worker's requests with
- * the names as they were before the change, and carries none of them out (docs/decisions/0050).
+ * the names as they were before the change, and carries none of them out
+ * (docs/internals/decisions/0050).
  *
  *   inotify.c  drives the schedule (fs/schedule/), which orders and merges the calls
  *   changes.c  turns changes into calls

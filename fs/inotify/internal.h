@@ -88,7 +88,7 @@ struct call_name name_with_inode(struct inotify *in, const struct core_stored *s
 struct call call_on(
 	struct inotify *in, enum call_op op, const struct core_stored *s, uint64_t since);
 /* Adds a call on each inode of the file: on all, or on those that lookups no longer return
- * (docs/decisions/0014). No directory hears of these. */
+ * (docs/internals/decisions/0014). No directory hears of these. */
 void add_unnamed(
 	struct inotify *in, enum call_op op, const struct core_stored *s, bool all, uint64_t since);
 /* Makes MISSED_NAME appear, be written and go in the directory, if that may be watched. */

@@ -1,6 +1,6 @@
 /*
  * journal.h - the memory in which each coordd of a node keeps what its guard and its successor
- * need: see docs/takeover.md.
+ * need: see docs/internals/takeover.md.
  *
  *   | struct journal_head | slots of holders | first half: records | second half: records |
  *

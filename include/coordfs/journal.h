@@ -1,6 +1,6 @@
 /*
  * journal.h - what the core and the mount both know of the journal: memory that outlives the
- * process, but not the machine. docs/takeover.md has the whole picture.
+ * process, but not the machine. docs/internals/takeover.md has the whole picture.
  */
 #ifndef COORDFS_JOURNAL_H
 #define COORDFS_JOURNAL_H

@@ -2,7 +2,7 @@
  * lease.h - leases of the cluster, as front-ends use them.
  *
  * A lease belongs to no node. It is part of the replicated state, any node renews it, and it ends
- * when the leader has not heard of it for its ttl (docs/decisions/0051).
+ * when the leader has not heard of it for its ttl (docs/internals/decisions/0051).
  */
 #ifndef COORDFS_LEASE_H
 #define COORDFS_LEASE_H

@@ -1,7 +1,7 @@
 /*
  * share.h - the one rule for each limit that tokens have in common: a token gets more only while it
  * has less than is left free. So it has at most half of what the others leave
- * (docs/decisions/0049).
+ * (docs/internals/decisions/0049).
  */
 #ifndef COORDFS_SHARE_H
 #define COORDFS_SHARE_H

@@ -1,5 +1,5 @@
 /*
- * cluster_lease.h - leases that belong to no node (docs/decisions/0051).
+ * cluster_lease.h - leases that belong to no node (docs/internals/decisions/0051).
  *
  *   (absent) --first use--> LIVE --LeaseExpire, LeaseEnd--> gone, with its claims
  *
