@@ -30,7 +30,7 @@ usage: tests/run.sh [long|all|release|quick|kubernetes]
 Installs what is missing, builds, runs the tests and prints a line for each: ok, not ok or skip. Ends with
 the names of the skipped and the failed tests, "N passed, N failed", and status 0 if none failed. What a
 test said is shown if it fails. Twice a minute, a line says what is running. A unit test that hangs is
-ended within three minutes.
+ended within three minutes, plus the time in which it waits for a processor.
 
 Without an argument, it runs the short tests. "long" runs the generated histories, the slow linters, and
 most other simulations and mount tests. It also runs the unit tests and some mount tests under sanitizers, and

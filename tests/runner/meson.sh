@@ -35,7 +35,7 @@ report_meson() {
 			ok "$label"
 			report_skipped_cases "$label" "$test"
 			;;
-		SKIP) skip "$label: $(jq -r '.stdout // ""' <<<"$test" | tail -n 1)" ;;
+		SKIP) skip "$label: $(jq -j '.stdout // ""' <<<"$test" | tail -n 1)" ;;
 		*)
 			jq -r '.stdout // "", .stderr // ""' <<<"$test" | tail -n 100 | indent
 			not_ok "$label: $result"

@@ -17,6 +17,7 @@ cat >meson.build <<-TEXT
 	test('hangs', sh, args: ['-c', 'trap "" TERM; echo \$\$ >pid; exec sleep 999'], suite: 'unit')
 	test('leaves', sh, args: ['-c', 'sleep 999 & echo \$! >pid; exit 1'], suite: 'unit')
 	test('skips', sh, args: ['-c', './skips'], suite: 'unit')
+	test('lacks', sh, args: ['-c', 'echo needs more; exit 77'], suite: 'unit')
 	test('other', sh, suite: 'sim') # with only one suite, meson does not name it
 TEXT
 meson setup build >"$work/said" 2>&1 || fail "$(cat "$work/said")"
@@ -63,9 +64,10 @@ a_skipped_case_has_its_reason_and_fails_ci() {
 		static const struct CMUnitTest tests[] = {cmocka_unit_test(it_lacks), cmocka_unit_test(it_has)};
 		int main(void) { return cmocka_run_group_tests(tests, NULL, NULL); }
 	TEXT
-	tests/run.sh unit skips >"$work/said"
+	tests/run.sh unit "skips lacks" >"$work/said"
+	grep -x 'skipped: unit: lacks .*: needs more' "$work/said"
 	grep -x 'skipped: unit: skips .*: it lacks: needs /proc/none' "$work/said"
-	grep -x '1 passed, 0 failed, 1 skipped' "$work/said"
+	grep -x '1 passed, 0 failed, 2 skipped' "$work/said"
 	COORDFS_EXPECTED_SKIPS=$SOURCE/.ci/expected-skips expect_status 1 tests/run.sh unit skips
 }
 
