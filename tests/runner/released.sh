@@ -99,6 +99,7 @@ run_released() {
 	mkfifo "$dir.out"
 	# As a job with a child, cleanup() ends the runner and waits for it.
 	{
+		trap : INT TERM # also after a signal to the whole process group
 		COORDFS_BUILD=$(basename "${builds[0]}") "$dir/tests/run.sh" mount "${1:-$(released_names "$dir")}" ||
 			true # its lines have the results
 	} >"$dir.out" 2>&1 &
