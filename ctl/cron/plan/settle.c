@@ -135,6 +135,10 @@ static void deliver(
 		if (decider != NULL) {
 			cron_take_decision(&s, decider);
 		}
+		if (s.paused && cron_item(part(p, "guessed"), to) != NULL) {
+			s.held = true;
+			s.notices |= CRON_NOTICE_HELD;
+		}
 		(void)snprintf(message, sizeof message, "takes over the job %.240s", from);
 		planner_write_record(p, to, &s, message);
 	}
@@ -367,6 +371,7 @@ static void finish(struct planner *p)
 		cJSON *version = cJSON_Duplicate(p->version.json, true);
 
 		cJSON_DeleteItemFromObjectCaseSensitive(version, "predecessors");
+		cJSON_DeleteItemFromObjectCaseSensitive(version, "guessed");
 		cJSON_DeleteItemFromObjectCaseSensitive(version, "added");
 		cJSON_DeleteItemFromObjectCaseSensitive(version, "reverted");
 		planner_write_version(p, version);

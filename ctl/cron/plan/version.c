@@ -177,9 +177,10 @@ static bool is_taken(const cJSON *next, const struct cron_version *v, const char
 
 /* A line without a name of its own keeps that of the job which it continues, unless that is from
  * before the crontab's name. */
-static void add_job(
-	cJSON *next, const struct cron_version *v, const char *own, const struct cron_line *line)
+static void add_job(cJSON *next, const struct cron_version *v, const struct cron_job *job,
+	const struct cron_line *line)
 {
+	const char *own = job->is.name;
 	const struct cron_line *old = line->partner;
 	const bool keeps = line->name == NULL && old != NULL && strchr(old->name, '/') != NULL;
 	const char *name = keeps ? old->name : own;
@@ -193,6 +194,10 @@ static void add_job(
 	(void)cJSON_AddItemToObject(cron_item(next, "jobs"), name, traits_json(line));
 	if (old != NULL && strcmp(old->name, name) != 0) {
 		(void)cJSON_AddStringToObject(cron_item(next, "predecessors"), name, old->name);
+	}
+	if (old != NULL && job->is_named && old->traits[CRON_COMMAND] != job->hash &&
+		strcmp(cron_short_name(old->name), cron_short_name(name)) != 0) {
+		(void)cJSON_AddTrueToObject(cron_item(next, "guessed"), name);
 	}
 	if (old == NULL || old->left != 0) {
 		(void)cJSON_AddBoolToObject(cron_item(next, "added"), name, old == NULL);
@@ -248,7 +253,7 @@ static void add_gone(cJSON *next, struct cron_lines before, struct cron_lines af
 
 cJSON *cron_version_next(const struct cron_version *v, const struct cron_claim *claim)
 {
-	static const char *const objects[] = {"names", "jobs", "predecessors", "added"};
+	static const char *const objects[] = {"names", "jobs", "predecessors", "guessed", "added"};
 	const struct crontab *tab = claim->tab;
 	const struct cron_lines after = cron_lines_of(tab);
 	cJSON *next = cJSON_CreateObject();
@@ -266,7 +271,7 @@ cJSON *cron_version_next(const struct cron_version *v, const struct cron_claim *
 	}
 	cron_pair(v->jobs, v->gone, after);
 	for (size_t i = 0; i < after.n; i++) {
-		add_job(next, v, tab->jobs[i].is.name, &after.at[i]);
+		add_job(next, v, &tab->jobs[i], &after.at[i]);
 	}
 	add_gone(next, v->gone, after);
 	add_gone(next, v->jobs, after);
