@@ -58,6 +58,7 @@ struct client {
 	uint64_t probe_ms;  /* when to ask for the health of a node at which a request waits */
 	uint64_t outage_ms; /* since when the cluster is out of reach; 0: it is not */
 	bool outage_told;
+	const struct endpoint *untrusted; /* has shown a wrong certificate last; NULL: none */
 };
 
 /* One try, and its answer so far. */
@@ -640,6 +641,7 @@ static void learn(
 	if (end == TRY_ANSWERED && c->token != NULL && t->body != NULL) { /* a GET may need none */
 		url_token_accepted(c->token);
 	} else if (end == TRY_UNTRUSTED) { /* libcurl keeps the authority that it has read */
+		c->untrusted = c->asked;
 		disconnect(&c->requests);
 		disconnect(&c->probes);
 	}
@@ -789,13 +791,16 @@ int client_fd(struct client *c)
 /* For a node that is reached over the network. */
 static _Noreturn void fail_far(const struct client *c, int error)
 {
-	switch (error) {
+	/* A wrong certificate explains more than a dead node that was asked after it. */
+	const bool trusts_none = c->untrusted != NULL && !c->reached && error != -EREMOTEIO;
+
+	switch (trusts_none ? -EKEYREJECTED : error) {
 	case -EKEYREJECTED:
 		ctl_fail(CTL_FAILED,
 			"%s does not prove itself: --ca needs the certificate that 'coordctl ca' "
 			"prints on a node, and the URL needs a name or address that is in the "
 			"node's certificate",
-			asked_url(c));
+			trusts_none ? c->untrusted->url : asked_url(c));
 	case -ENOKEY:
 		ctl_fail(CTL_FAILED, "--ca: %s has no certificate that can be read",
 			url_authority_name());

@@ -17,6 +17,8 @@ wrong_addresses_are_named() {
 	grep "'n2:8081' does not begin with http" "$work/error"
 	expect_status 125 "$BUILD/coordctl" --url "$(url 8),$(url 9)" lock run none -- true 2>"$work/error"
 	grep "nor do the other nodes" "$work/error"
+	expect_status 125 "$BUILD/coordctl" --url "$(url 1 | sed s/^http:/https:/),$(url 9)" status 2>"$work/error"
+	grep "$(url 1 | sed s/^http:/https:/) does not prove itself" "$work/error"
 }
 
 # A node that hangs accepts connections, and answers nothing.
