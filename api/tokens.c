@@ -118,6 +118,10 @@ static void answer(const struct token_request *t, enum status st)
 	} else if (st == ST_EXISTS) {
 		api_refuse(t->request, MHD_HTTP_CONFLICT, status_name(st),
 			"a token has this name already: give --replace, or choose another name");
+	} else if (st == ST_DENIED && t->change == TOKEN_REVOKE_OLD) {
+		api_refuse(t->request, MHD_HTTP_CONFLICT, "expired",
+			"the newest token of this name has expired, so none would be valid: make "
+			"another with --replace, or revoke the name without --old");
 	} else if (st == ST_NOT_FOUND && next_in_file(t->api, t->token.name, NULL) != NULL) {
 		api_refuse(t->request, MHD_HTTP_NOT_FOUND, status_name(st),
 			"only a token in the file of --http-token has this name: change that file "

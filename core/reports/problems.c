@@ -348,6 +348,18 @@ static void find_quotas(const struct problems *p)
 	}
 }
 
+static bool has_lasting_successor(const struct node *n, const struct core_token *old)
+{
+	const struct core_token *t = old, *newest = old;
+
+	while ((t = state_token_after(n->state, t)) != NULL) {
+		if (!t->revoked && strcmp(t->name, old->name) == 0) {
+			newest = t;
+		}
+	}
+	return !token_has_expired(newest, n->unix_ms + EXPIRY_WARNING_MS);
+}
+
 static void find_expiry(const struct problems *p, const struct core_token *t, bool of_file)
 {
 	/* The default name in a file is a hash, by which a reader could test a guess of the token.
@@ -364,6 +376,9 @@ static void find_expiry(const struct problems *p, const struct core_token *t, bo
 	if (of_file) {
 		found.advice = "change expires= in the file of --http-token on each server, or "
 			       "remove the token there";
+	} else if (has_lasting_successor(p->node, t)) {
+		found.advice = "hand out the newer token that this name already has, and run "
+			       "`coordctl token revoke --old`";
 	}
 	if (token_has_expired(t, now_ms)) {
 		add(p, found, "has expired: its %s are refused", users);

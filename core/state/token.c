@@ -195,12 +195,14 @@ static void retire(struct state *s, struct token *t)
 	}
 }
 
-static void forget_expired(struct state *s)
+/* With a `name`, the tokens of other names stay in the list, and can still be replaced. */
+static void forget_expired(struct state *s, const char *name)
 {
 	struct token *t, *next;
 
 	HASH_ITER (hh, s->tokens, t, next) {
-		if (token_has_expired(&t->is, s->unix_ms)) {
+		if (token_has_expired(&t->is, s->unix_ms) &&
+			(name == NULL || t->is.revoked || has_name(t, name))) {
 			retire(s, t);
 		}
 	}
@@ -244,7 +246,7 @@ static enum status add(struct state *s, const Wire__ClientToken *w)
 {
 	struct core_token t;
 
-	forget_expired(s);
+	forget_expired(s, NULL);
 	return from_wire(w, &t) ? insert(s, &t, false) : ST_DENIED;
 }
 
@@ -266,7 +268,7 @@ static enum status replace(struct state *s, const Wire__ClientToken *w)
 	if (predecessor != NULL) {
 		inherit(&t, &predecessor->is);
 	}
-	forget_expired(s);
+	forget_expired(s, is_full(s) ? NULL : t.name);
 	return insert(s, &t, true);
 }
 
@@ -278,6 +280,9 @@ static enum status revoke_name(struct state *s, const Wire__TokenRevoke *w)
 
 	if (newest == NULL) {
 		return ST_NOT_FOUND;
+	}
+	if (w->only_old && token_has_expired(&newest->is, s->unix_ms)) {
+		return ST_DENIED; /* the name would lose all that it holds */
 	}
 	HASH_ITER (hh, s->tokens, t, next) {
 		if (has_name(t, w->name) && t->is.id != kept) {

@@ -81,14 +81,32 @@ static struct answer ask_to_revoke(struct client *c, const char *name, bool only
 	return client_must(c, only_old ? "/token/revoke/old" : "/token/revoke", body);
 }
 
-/* An older node ignores "replace", and would make a token with all rights for a mistyped name. */
-static void need_replacements(struct client *c)
+/* The tokens that a name has in the cluster before a replacement. */
+struct old_tokens {
+	bool newest_expires;
+	bool all_expired;
+};
+
+static struct old_tokens find_old_tokens(struct client *c, const char *name, bool http)
 {
 	CLEANUP(answer_fini) struct answer a = client_must(c, "/token/list", NULL);
+	const cJSON *list =
+		cJSON_GetObjectItemCaseSensitive(a.json, http ? "http_tokens" : "tokens");
+	struct old_tokens old = {.all_expired = true};
+	const cJSON *token;
 
+	/* An older node ignores "replace", and would give a mistyped name all rights. */
 	if (!cJSON_HasObjectItem(a.json, "http_tokens")) {
 		ctl_fail(CTL_FAILED, "the node runs an older release: upgrade all nodes first");
 	}
+	cJSON_ArrayForEach(token, list)
+	{
+		if (strcmp(ctl_text(token, "name"), name) == 0) {
+			old.newest_expires = ctl_number(token, "expires") != 0;
+			old.all_expired &= ctl_is(token, "expired");
+		}
+	}
+	return old;
 }
 
 static void advise_to_revoke(const cJSON *made)
@@ -108,6 +126,7 @@ void token_create(const struct ctl *ctl, struct client *c, const char *name, con
 	CLEANUP(wire_buf_fini) struct wire_buf voters = {0};
 	cJSON *body = cJSON_CreateObject();
 	CLEANUP(freep) char *text = NULL;
+	struct old_tokens old = {0};
 	struct answer a;
 
 	add_limits(ctl, body);
@@ -115,7 +134,7 @@ void token_create(const struct ctl *ctl, struct client *c, const char *name, con
 		list_voters(c, &voters);
 	}
 	if (ctl->replaces) {
-		need_replacements(c);
+		old = find_old_tokens(c, ctl->name, ctl->http);
 		(void)cJSON_AddTrueToObject(body, "replace");
 	}
 	if (name != NULL) {
@@ -125,7 +144,12 @@ void token_create(const struct ctl *ctl, struct client *c, const char *name, con
 		(void)cJSON_AddNumberToObject(body, "ttl", (double)*ttl_ms / 1000);
 	}
 	a = client_must(c, ctl->http ? "/token/create/http" : "/token/create", body);
-	if (ctl->replaces && !ctl->json) {
+	if (old.newest_expires && ttl_ms == NULL && !ctl->json) {
+		(void)fputs("coordctl: warning: unlike the old token, the new one never expires. "
+			    "If it should, repeat the command with --ttl\n",
+			stderr);
+	}
+	if (ctl->replaces && !ctl->json && (!old.all_expired || ctl_is(a.json, "in_file"))) {
 		advise_to_revoke(a.json);
 	}
 	if (ctl->http && ctl->json) {

@@ -155,11 +155,16 @@ with_a_token_it_is_asked_for() {
 	mc up
 }
 
+a_token_has_expired() { api 3 /token/list -H 'Authorization: Bearer a token for this test' | grep '"expired": *true'; }
+
 # Uses the node that demands a token. At the end, the other two are killed.
 operators_show_it() {
 	local token='{"Authorization":"Bearer a token for this test"}'
 	local added="{\"op\":\"add\",\"addr\":\"127.0.0.1:$((port + 9))\"}"
+	each POST 200 '{"name":"brief","ttl":1}' "$token" /token/create/http | ask $((port + 18))
+	wait_until 10 a_token_has_expired
 	{
+		each POST 409 '{"name":"brief"}' "$token" /token/revoke/old
 		each POST 200 "$added" "$token" /members
 		each POST 409 '{"op":"promote","id":1}' "$token" /members
 		each POST 200 '{"op":"remove","id":4}' "$token" /members

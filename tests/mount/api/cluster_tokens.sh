@@ -79,6 +79,38 @@ refused() { # STATUS TEXT ARGUMENT...
 	grep -e "$2" "$work/error"
 }
 
+a_replacement_warns_if_it_drops_the_expiry() {
+	local kind
+
+	for kind in --http --client; do
+		ctl token $kind --name guest --ttl 1d
+		ctl token $kind --name guest --replace --ttl 1d 2>"$work/said"
+		expect_failure grep 'never expires' "$work/said"
+		expect_failure grep 'hand out the newer token' <(ctl status)
+		ctl token $kind --name guest --replace 2>"$work/said"
+		grep 'never expires' "$work/said"
+		grep 'hand out the newer token' <(ctl status)
+		ctl token revoke guest
+	done
+}
+
+has_expired() { ctl --json token list | jq -e --arg name "$1" 'any(.http_tokens[]; .name == $name and .expired)'; } # NAME
+
+expired_tokens_displace_no_valid_one_and_can_be_replaced_in_turn() {
+	local valid
+
+	valid=$(ctl token --http --name first)
+	ctl token --http --name second --role read --ttl 1
+	ctl token --http --name first --replace --ttl 1
+	wait_until 10 has_expired first
+	refused 125 'the newest token of this name has expired' token revoke --old first
+	gets 200 1 "$valid" /version
+	ctl token --http --name first --replace
+	ctl token --http --name second --replace 2>"$work/said"
+	expect_failure grep 'still valid' "$work/said"
+	ctl --json token list | jq -e '[.http_tokens[] | select(.name == "second") | .role] == ["read"]'
+}
+
 a_narrower_token_renews_all_until_the_old_one_is_revoked() {
 	local old new holder name
 
@@ -199,6 +231,8 @@ run_cases \
 	a_token_is_valid_at_every_server_at_once_until_it_is_revoked \
 	a_token_opens_nothing_to_other_callers \
 	the_list_and_the_status_have_both_kinds \
+	a_replacement_warns_if_it_drops_the_expiry \
+	expired_tokens_displace_no_valid_one_and_can_be_replaced_in_turn \
 	a_narrower_token_renews_all_until_the_old_one_is_revoked \
 	wrong_tokens_share_at_most_ten_checks_a_second \
 	with_the_option_the_port_takes_only_tokens \
