@@ -304,18 +304,22 @@ static bool is_silent_child(unsigned limit_s)
 	return pid == 0;
 }
 
-/* Runs go on for --grace. Another machine repeats those that are stopped then. */
+/* Runs go on for --grace. Another machine repeats those that are stopped then. This one
+ * starts no more jobs, so it signs off first. */
 static void stop(struct scheduler *s)
 {
 	for (size_t i = 0; i < s->n_children; i++) {
 		(void)kill(s->children[i].pid, SIGTERM); /* it is not reaped yet, so it exists */
 	}
-	while (s->n_children > 0) {
+	while (s->follower.pid != 0) { /* it would post that the machine runs */
 		(void)sleep_until(s, ctl_now_ms() + LOOK_MS);
 	}
 	if (!s->service.shared->is_name_refused && is_silent_child(SIGN_OFF_MAX_S)) {
 		cron_sign_off(&s->service);
 		_exit(CTL_OK);
+	}
+	while (s->n_children > 0) {
+		(void)sleep_until(s, ctl_now_ms() + LOOK_MS);
 	}
 }
 

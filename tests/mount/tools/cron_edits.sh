@@ -105,6 +105,26 @@ the_others_go_on_when_a_canary_leaves() {
 	wait_until 10 job_with canary
 }
 
+# Checks L24.
+the_others_go_on_while_a_canary_finishes_its_run() {
+	begin
+	write a CRONTAB_NAME=shop "$NOTIFY" '# name: save' "$NEVER touch stable" '# name: long' "$NEVER $UNTIL_GO"
+	sed s/stable/canary/ a >b
+	serve 1 a
+	wait_until 10 job_with stable
+	serve 2 b --grace 5m
+	wait_until 10 job_with canary
+	start long
+	wait_until 10 test -e began
+	kill "${services[2]}"
+	wait_until 40 grep 'goes on with an older version' news
+	start save
+	wait_until 10 test -e stable
+	touch go
+	wait "${services[2]}"
+	results_are long "done"
+}
+
 a_name_that_is_refused_is_told_and_can_be_taken_back() {
 	begin
 	write crontab "$NOTIFY" '# name: save' "$NEVER true"
@@ -159,4 +179,5 @@ times_that_a_later_run_makes_up_for_are_skipped() {
 cluster_up 3 --http-token "$work/tokens"
 run_cases new_lines_wait_for_the_run_of_a_similar_one a_job_is_renamed_twice_during_a_run_that_is_lost \
 	a_failure_is_told_by_a_machine_that_is_outdated_meanwhile a_job_returns_with_its_line the_others_go_on_when_a_canary_leaves \
+	the_others_go_on_while_a_canary_finishes_its_run \
 	a_name_that_is_refused_is_told_and_can_be_taken_back a_wrong_file_is_told times_that_a_later_run_makes_up_for_are_skipped
