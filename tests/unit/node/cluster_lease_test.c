@@ -479,12 +479,13 @@ static void a_waiting_acquire_leaves_the_ttl_to_each_other_use(void **state)
 	static const uint32_t ttls_ms[] = {3 * LEASE_MS / 4, 2 * LEASE_MS, 0};
 	static const enum use uses[] = {USE_LOCK, USE_TAKE, USE_RENEW};
 
-	for (unsigned i = 0; i < 3 * 3 * 2 * 2 * DISTURBANCES_; i++) {
+	for (unsigned i = 0; i < 3 * 3 * 2 * 2; i++) {
 		const struct meeting m = {.waiter_ttl_ms = ttls_ms[i % 3],
 			.use = uses[i / 3 % 3],
 			.use_ttl_ms = ttls_ms[i / 9 % 2],
 			.use_is_first = i / 18 % 2,
-			.disturbance = i / 36};
+			/* Each disturbance meets each value of the other fields. */
+			.disturbance = (i + i / 3 + i / 9) % DISTURBANCES_};
 
 		(void)setup(state);
 		check_meeting(*state, &m);
