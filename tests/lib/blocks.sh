@@ -20,6 +20,7 @@ need_fuse
 command -v dpkg-buildpackage >/dev/null || skip_all "not Debian"
 findmnt -t cgroup2 >/dev/null || skip_all "no cgroup2"
 
+# shellcheck disable=SC2034,SC2153 # for booted.sh; NAME is of cluster.sh
 [ -z "${COORDFS_ROOT:-}" ] || root=$COORDFS_ROOT/$NAME
 shared=$work/shared
 
