@@ -126,22 +126,25 @@ each_w_holds_while_the_node_hangs_or_input_is_open() {
 	mc resume 1
 }
 
-# The proxy passes the probes to healthy nodes. The first request of a watch waits only with --current.
+# The proxy passes the probes to healthy nodes. The first request of a watch reads, and the second one waits.
 a_request_that_hangs_behind_a_proxy_is_repeated() {
-	local proxy proxies=() reader
+	local kind proxies=()
+	local -A watchers
 	ctl put proxied value
-	for proxy in read wait; do
-		python3 "$SOURCE/tests/mount/api/lossy_proxy.py" "$work/proxy-$proxy" "$(all_urls)" hang:/cache/read >"$work/requests-$proxy" &
+	for kind in hang hang-wait; do
+		python3 "$SOURCE/tests/mount/api/lossy_proxy.py" "$work/proxy-$kind" "$(all_urls)" $kind:/cache/read >"$work/requests-$kind" &
 		proxies+=($!)
-		wait_until 10 test -s "$work/proxy-$proxy"
+		wait_until 10 test -s "$work/proxy-$kind"
+		timeout $((30 + 3 * SLOW)) "$BUILD/coordctl" --url "$(cat "$work/proxy-$kind")" watch --once proxied >"$work/seen-$kind" &
+		watchers[$kind]=$!
+		wait_until 10 grep -q not_version "$work/requests-$kind"
 	done
-	"$BUILD/coordctl" --url "$(cat "$work/proxy-read")" watch --once proxied &
-	reader=$!
-	timeout $((30 + 3 * SLOW)) "$BUILD/coordctl" --url "$(cat "$work/proxy-wait")" watch --current --once proxied | grep -x value
-	grep -m 1 ^/cache/read "$work/requests-wait" | grep '"timeout":10'
-	wait_until 10 grep -q not_version "$work/requests-read"
 	ctl put proxied changed
-	wait $reader
+	for kind in hang hang-wait; do
+		wait "${watchers[$kind]}"
+		grep -x changed "$work/seen-$kind"
+	done
+	[ "$(grep -c '"timeout":10' "$work/requests-hang-wait")" -ge 2 ]
 	kill "${proxies[@]}"
 }
 

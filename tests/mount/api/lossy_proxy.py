@@ -6,6 +6,7 @@ usage: lossy_proxy.py FILE URL,URL... [PATH...]
 Listens on a free port of 127.0.0.1, and then writes its URL to FILE.
 The node has carried out a request whose answer is lost. Prints the path, the body and any token of each request.
 The client gets a 502 for a lost answer, or silence if the path is given as hang:PATH.
+With hang-wait:PATH, the silence is for the first request that waits for a change of a value.
 """
 import http.client
 import http.server
@@ -28,8 +29,9 @@ class Request(http.server.BaseHTTPRequestHandler):
         answer = node.getresponse()
         status, text = answer.status, answer.read()
         node.close()
-        if f"hang:{self.path}" in LOSSY:
-            LOSSY.remove(f"hang:{self.path}")
+        kinds = ["hang", "hang-wait"] if b"not_version" in body else ["hang"]
+        if hangs := LOSSY & {f"{kind}:{self.path}" for kind in kinds}:
+            LOSSY.difference_update(hangs)
             self.rfile.read()
             return
         if self.path in LOSSY:
