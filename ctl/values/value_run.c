@@ -80,10 +80,12 @@ static bool hold(struct registration *r)
 	return answer_says(&a, "stale");
 }
 
-/* Returns the time until the next renewal. */
+/* Returns the time until the next renewal. The time of a failed try counts towards the pause, so a
+ * coordd that has hung for longer than the ttl finds a renewal when it goes on. */
 static uint64_t renew(struct registration *r)
 {
 	const uint64_t pause_ms = MIN(r->ctl->ttl_ms / 4, RENEW_MAX_MS);
+	const uint64_t next_ms = ctl_now_ms() + pause_ms;
 	CLEANUP(answer_fini) struct answer a = {0};
 
 	if (!r->caller.has_lease) {
@@ -94,7 +96,7 @@ static uint64_t renew(struct registration *r)
 	}
 	hold_renewed(&r->hold, &a, (struct hold_times){a.asked_ms, ctl_now_ms()});
 	if (a.result != CALL_ANSWERED) {
-		return r->caller.has_lease ? MIN(pause_ms, RETRY_MS) : pause_ms;
+		return r->caller.has_lease ? MIN(pause_ms, RETRY_MS) : ctl_left_ms(next_ms);
 	}
 	if (r->hold.state != HOLD_HELD && hold(r)) {
 		return MIN(pause_ms, STANDBY_MS);
