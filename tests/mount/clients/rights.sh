@@ -161,17 +161,17 @@ tar_and_rm_touch_only_what_the_token_allows() {
 }
 
 removals_and_broken_locks_name_the_token() {
-	new_token foreman --allow write:queues/old --allow write:locks/stuck
-	start_client c1 "$work/foreman"
+	new_token janitor --allow write:queues/old --allow write:locks/stuck
+	start_client c1 "$work/janitor"
 	follow reader 2
 	hold holder 3 stuck
 	touch "$worker/queues/old"
 	rm "$worker/queues/old"
 	ctl_on c1 lock break stuck
-	wait_until 5 saw reader '.event == "queue.removed" and .queue == "old" and .token_name == "foreman"'
-	wait_until 5 saw reader '.event == "lock.forced" and .token_name == "foreman" and .holders[0].node == 3'
-	grep 'queue.removed queue="old" .* token="foreman"' "$cluster/node2/coordd.log"
-	grep 'lock.forced lock="stuck" .* token="foreman"' "$cluster/node2/coordd.log"
+	wait_until 5 saw reader '.event == "queue.removed" and .queue == "old" and .token_name == "janitor"'
+	wait_until 5 saw reader '.event == "lock.forced" and .token_name == "janitor" and .holders[0].node == 3'
+	grep 'queue.removed queue="old" .* token="janitor"' "$cluster/node2/coordd.log"
+	grep 'lock.forced lock="stuck" .* token="janitor"' "$cluster/node2/coordd.log"
 	stop_client c1
 }
 
