@@ -353,20 +353,20 @@ what_was_taken_by_mistake_can_be_put_back() {
 }
 
 # Programs such as ffmpeg and ssh read their standard input, and must not take jobs from it. Tests the loop from
-# README.md.
+# the guide.
 # Checks J28.
 work_that_reads_its_input_takes_no_job() {
 	local loop
-	[ -e "$SOURCE/README.md" ] || skip "no README.md"
-	loop=$(sed -n '/^( exec </,/done )$/p' "$SOURCE/README.md")
+	[ -e "$SOURCE/docs/guide/jobs.md" ] || skip "no manual"
+	loop=$(sed -n '/^( exec </,/done )$/p' "$SOURCE/docs/guide/jobs.md")
 	seq 5 >"$(queue 1 greedy)"
 	# shellcheck disable=SC2317 # the loop calls it
-	work() {
+	resize() {
 		cat >/dev/null
 		echo "$1"
 	}
-	export -f work
-	timeout $((20 * SLOW)) bash -c "${loop/cluster\/mnt2\/queues\/jobs/$(queue 1 greedy)}" >"$work/jobs"
+	export -f resize
+	timeout $((20 * SLOW)) bash -c "${loop/\/mnt\/coord\/queues\/images/$(queue 1 greedy)}" >"$work/jobs"
 	expect_equal "1 2 3 4 5" "$(xargs <"$work/jobs")" "jobs that were worked on"
 }
 
