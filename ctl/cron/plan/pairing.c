@@ -73,8 +73,7 @@ void cron_pair(struct cron_lines before, struct cron_lines gone, struct cron_lin
 	for (struct cron_line *line = after.at; line < after.at + after.n; line++) {
 		struct cron_line *old = line->partner == NULL ? only_similar(before, line) : NULL;
 
-		if (old != NULL && !old->is_shared && only_similar(after, old) == line &&
-			(old->traits[CRON_NAMED] == 0 || line->traits[CRON_NAMED] == 0)) {
+		if (old != NULL && !old->is_shared && only_similar(after, old) == line) {
 			old->partner = line;
 			line->partner = old;
 		}

@@ -2,8 +2,7 @@
  * pairing.h - which line of an edited crontab continues which job. Without I/O.
  *
  * A line continues the job with its name, or else the one with its command. If exactly one line of
- * a schedule and program has gone, and exactly one has come, that is the same job too, unless
- * each has its own `# name:`.
+ * a schedule and program has gone, and exactly one has come, that is the same job too.
  */
 #ifndef COORDFS_CTL_CRON_PAIRING_H
 #define COORDFS_CTL_CRON_PAIRING_H
@@ -12,14 +11,13 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Stored versions have these in this order; those of 0.6.0 lack the last two. */
+/* Stored versions have these in this order; those of 0.6.0 lack the last. */
 enum cron_trait {
 	CRON_COMMAND,
 	CRON_FIRST_WORD,
 	CRON_SCHEDULE,
 	CRON_VARIABLES,
 	CRON_PROGRAM, /* the first word without its directory, which may be that of a release */
-	CRON_NAMED,   /* no hash: 1 if the line has a `# name:` */
 	CRON_TRAITS
 };
 

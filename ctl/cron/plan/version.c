@@ -142,7 +142,6 @@ struct cron_lines cron_lines_of(const struct crontab *tab)
 		traits[CRON_SCHEDULE] = cron_hash(job->schedule.text);
 		traits[CRON_VARIABLES] = variables;
 		traits[CRON_PROGRAM] = hash_of_word(slash != NULL ? slash + 1 : job->command);
-		traits[CRON_NAMED] = job->is_named;
 	}
 	return lines;
 }

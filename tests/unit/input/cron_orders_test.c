@@ -27,15 +27,12 @@ struct story {
 
 static const struct story stories[] = {
 	{"commands without any name", true, {X(0), X(1), X(2), X(0)}},
-	{"renames, and back", true, {SHOP A X(0), SHOP B X(0), SHOP X(1), SHOP A X(0)}},
+	{"renames, and back", true, {SHOP A X(0), SHOP B X(0), SHOP X(1), SHOP A X(2)}},
 	{"a line without any name returns", true, {X(0), "#\n", X(0), A X(0)}, true},
 	{"a line splits, goes and returns", true, {SHOP X(0), SHOP X(1) X(2), SHOP, SHOP X(0)}},
 	{"the crontab gets a name", true, {X(0), X(1), X(2), SHOP X(2)}},
 	{"releases of several lines", false, {SHOP X(0), SHOP X(1), SHOP X(2) X(3), SHOP X(4)}},
-	{"three renames", true, {SHOP X(0), SHOP A X(1), SHOP B X(1), SHOP A X(1)}},
-	{"a name is used again", false, {SHOP A X(0), SHOP B X(0), SHOP X(1), SHOP A X(2)}},
-	{"a line is replaced, and back", true,
-		{SHOP A X(0), SHOP B X(1), SHOP B X(2), SHOP A X(0)}},
+	{"three renames", true, {SHOP X(0), SHOP A X(1), SHOP B X(1), SHOP A X(2)}},
 	{"the run ends between renames", true, {X(0), X(1), X(2), X(0)}, true},
 };
 

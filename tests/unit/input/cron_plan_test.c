@@ -133,30 +133,15 @@ static void a_pause_that_passes_to_another_name_and_command_is_notified(void **s
 	deploy_used(A X(0));
 	deploy(0, A X(1));
 	deploy(0, "# name: b\n" X(1));
-	deploy(0, X(1));
 	assert_used();
 	deploy(0, "# name: c\n" X(2));
 	assert_true(record(0).paused);
 	assert_int_equal(record(0).notices, CRON_NOTICE_HELD);
 	assert_int_equal(w.machines[0].warnings, 1 << CRON_WARN_HELD);
 	world_pause(&w, job(0), false);
-	deploy(0, X(2));
 	deploy(0, "# name: d\n" X(3));
 	assert_true(runs(0));
 	assert_int_equal(w.machines[0].warnings, 0);
-}
-
-static void lines_with_different_names_and_commands_are_different_jobs(void **state)
-{
-	deploy_used(A X(0));
-	deploy(0, "# name: b\n" X(1));
-	assert_true(record(0).paused);
-	assert_int_equal(record(0).notices, CRON_NOTICE_HELD);
-	assert_string_equal(value(0, CRON_RUNS), "");
-	world_pause(&w, job(0), false);
-	assert_true(runs(0));
-	deploy(0, A X(0));
-	assert_used();
 }
 
 static void a_new_line_waits_for_each_similar_run(void **state)
@@ -307,7 +292,6 @@ int main(void)
 		BOTH(a_job_is_kept_for_a_week),
 		BOTH(a_pause_passes_to_similar_lines_once),
 		BOTH(a_pause_that_passes_to_another_name_and_command_is_notified),
-		BOTH(lines_with_different_names_and_commands_are_different_jobs),
 		BOTH(a_new_line_waits_for_each_similar_run),
 		BOTH(a_due_time_is_taken_over_or_reported),
 		BOTH(a_version_goes_with_its_last_machine_but_not_in_a_restart),
