@@ -76,8 +76,9 @@ a_write_is_lost() {
 	sync "$(mnt 2)/cache/lost"
 	echo new >"$(mnt 2)/cache/lost"
 	mc kill 2
-	mc start 2
+	mc start 2 & # on a busy machine, the problem can be over before this returns
 	appears 1 writes_lost 'value: on node 2, writes to values were lost'
+	wait $!
 	goes 1 writes_lost
 }
 
