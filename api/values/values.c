@@ -197,6 +197,13 @@ static void on_synced(void *arg, enum status st, uint64_t file)
 	v->op = NULL;
 	if (st == ST_OK) {
 		(v->seen != NULL ? answer_read : answer_written)(v);
+	} else if (st == ST_NO_SPACE && v->what != VALUE_READ) {
+		/* 507 would invite a repeat. Clients know "timeout" as an open outcome. */
+		api_refuse(v->request, MHD_HTTP_SERVICE_UNAVAILABLE, status_name(ST_TIMEOUT),
+			"there is no room to save the write yet ('coordctl status' says why), but "
+			"it "
+			"may still take effect: check that before you repeat it");
+		value_free(v);
 	} else {
 		finish(v, st);
 	}
