@@ -240,11 +240,14 @@ static void on_condemned(void *ctx)
 
 static void on_fatal(void *ctx, const char *text)
 {
-	struct journal_head *head = journal_head(((struct daemon *)ctx)->inherited.journal);
+	const struct daemon *d = ctx;
+	struct journal_head *head = journal_head(d->inherited.journal);
+	const bool new_start_helps =
+		d->server != NULL && node_met_other_state(server_node(d->server));
 
 	head->incomplete = 1; /* no successor takes over */
 	head->gave_up = 1;
-	end_now(text, EXIT_GAVE_UP);
+	end_now(text, new_start_helps ? 1 : EXIT_GAVE_UP);
 }
 
 /* --- start ---------------------------------------------------------------------------------- */

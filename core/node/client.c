@@ -121,6 +121,11 @@ bool node_may_change_server(const struct node *n)
 	       n->own->client.load_took_ms < SHORT_LOAD_MS;
 }
 
+bool node_met_other_state(const struct node *n)
+{
+	return n->own->client.other_state;
+}
+
 /* --- the feed ------------------------------------------------------------------------------- */
 
 static void set_synced(struct node *n)
@@ -308,6 +313,7 @@ static void take_frame(struct node *n, const void *body, size_t len)
 	if (rc == -EPROTO) {
 		node_fatal(n, "the cluster needs a newer release of coordfs on this client", rc);
 	} else if (rc == -EXDEV) {
+		n->own->client.other_state = true;
 		node_fatal(n,
 			"the servers have another state than this client had from them, as after "
 			"a restore from a backup: start the client again",

@@ -216,6 +216,7 @@ struct client {
 	struct state_restore *loading; /* owned; NULL: no snapshot is arriving */
 	struct wire_buf batch;         /* the pieces of a batch so far */
 	bool torn;                     /* a batch was applied in part: only a snapshot mends that */
+	bool other_state;              /* see node_met_other_state() */
 	uint64_t stamp;                /* of the last link */
 	uint64_t linked_ms;
 	uint64_t loading_since_ms;

@@ -97,6 +97,9 @@ void node_server_down(struct node *n);
 void node_server_revoked(struct node *n);
 /* Would a change of servers be a short pause? Not if the last snapshot took long to arrive. */
 bool node_may_change_server(const struct node *n);
+/* For env.fatal: has this client failed because the servers' state does not continue its own? A new
+ * process has no state, and can follow them. */
+bool node_met_other_state(const struct node *n);
 
 /* `st`: ST_OK, ST_NO_SPACE. */
 void node_store_put_done(struct node *n, const struct stored_thing *thing, enum status st);
