@@ -299,6 +299,17 @@ static bool may_change(struct fs *fs, fuse_req_t req, struct queue_inode *q)
 	return !queue_inode_info(fs, q, &now) || now.attr.uid == uid || now.attr.uid == q->uid;
 }
 
+static struct core_queue_op *ask_set_attr(struct queue_change *c)
+{
+	uint64_t queue = c->inode->key.queue;
+	struct core_queue_info info;
+
+	if (queue == 0 && queue_inode_info(c->fs, c->inode, &info)) {
+		queue = info.queue; /* dead letters that were opened before there were any */
+	}
+	return core_queue_set_attr(c->fs->o.core, queue, &c->attr, c->mask, change_done, c);
+}
+
 /* Also called if the leader has not answered: the change then waits for the cluster itself. */
 static void set_attr_if_owner(void *arg, enum status st, uint64_t queue)
 {
@@ -308,8 +319,7 @@ static void set_attr_if_owner(void *arg, enum status st, uint64_t queue)
 		change_done(c, st == ST_CANCELLED ? st : ST_DENIED, 0);
 		return;
 	}
-	c->core_op = core_queue_set_attr(
-		c->fs->o.core, c->inode->key.queue, &c->attr, c->mask, change_done, c);
+	c->core_op = ask_set_attr(c);
 }
 
 void queue_change_attr(
@@ -331,8 +341,7 @@ void queue_change_attr(
 	/* This machine may not have heard yet that the queue has another owner. */
 	c->core_op = fuse_req_ctx(req)->uid != 0
 			     ? core_queue_catch_up(fs->o.core, set_attr_if_owner, c)
-			     : core_queue_set_attr(
-				       fs->o.core, q->key.queue, &c->attr, c->mask, change_done, c);
+			     : ask_set_attr(c);
 }
 
 void queue_change_limit(struct fs *fs, fuse_req_t req, struct queue_inode *q,
