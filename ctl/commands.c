@@ -356,8 +356,9 @@ static const struct cli_option backup_options[] = {
 };
 
 static const struct cli_option restore_options[] = {
-	{"dir", 0, "DIR", "the new data directory (needed)", AT(dir)},
-	{"listen", 0, "HOST:PORT", "the address at which other nodes will reach the new one (needed)", AT(address)},
+	{"dir", 0, "DIR", "the data directory of the first node of a new cluster", AT(dir)},
+	{"listen", 0, "HOST:PORT", "the address at which other nodes will reach that node (needed with --dir)", AT(address)},
+	{"to", 0, "DIR", "make no node: check the backup, and write its values and jobs as files into this empty directory", AT(to)},
 	{0},
 };
 
@@ -478,7 +479,7 @@ const struct command commands[] = {
 		ctl_secret_rotate, rotate_options},
 	{"backup", "FILE", "save all queues, values and permanent locks in a file",
 		ctl_backup, backup_options, NAMES_FILE, .offline = true},
-	{"restore", "FILE", "make a directory the first node of a new cluster, from a backup",
+	{"restore", "FILE", "turn a backup into a new cluster, or into ordinary files",
 		ctl_restore, restore_options, NAMES_FILE, .offline = true},
 	{0},
 };

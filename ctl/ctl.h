@@ -43,7 +43,7 @@ struct ctl {
 	char **operands;     /* the words that are no options; ends with NULL */
 
 	bool output_was_closed; /* at the start; standard output is /dev/null since */
-	const char *address, *secret_file, *name, *dir, *at, *unique, *once_per, *token;
+	const char *address, *secret_file, *name, *dir, *to, *at, *unique, *once_per, *token;
 	uint64_t timeout_ms, dead, later; /* or CTL_UNSET */
 	uint64_t ttl_ms, delay_ms, max_time_ms, grace_ms, count;
 	uint64_t max_ttl_ms, quota;              /* of a token, as are the next three lines */

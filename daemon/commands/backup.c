@@ -11,10 +11,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "include/coordfs/shell_word.h"
 #include "ctl/http/client.h"
 #include "ctl/ctl.h"
 #include "ctl/run/signals.h"
 #include "daemon/disk/backup.h"
+#include "daemon/disk/extract/extract.h"
 #include "daemon/disk/identity.h"
 
 #define TRIES 3 /* a busy node may replace its snapshot while it is being read */
@@ -247,7 +249,21 @@ static void print_valid(const struct core_token *t)
 		t->http ? "HTTP" : "client", t->name);
 }
 
-int ctl_restore(const struct ctl *ctl)
+/* Returns the path of the backup, which for "-" is a copy of standard input. */
+static const char *seekable(const char *file)
+{
+	int spool;
+
+	if (strcmp(file, "-") != 0) {
+		return file;
+	}
+	spool = make_spool(NULL);
+	copy(NULL, STDIN_FILENO, spool);
+	(void)dup2(spool, STDIN_FILENO); /* cannot fail; error messages name the file */
+	return "/dev/stdin";
+}
+
+static int restore_node(const struct ctl *ctl)
 {
 	const char *dir = ctl->dir, *addr = ctl->address, *file = ctl->operands[0];
 	char err[1024];
@@ -261,14 +277,7 @@ int ctl_restore(const struct ctl *ctl)
 			  "reach it",
 			addr);
 	}
-	if (strcmp(file, "-") == 0) {
-		const int spool = make_spool(NULL);
-
-		copy(NULL, STDIN_FILENO, spool);
-		(void)dup2(spool, STDIN_FILENO); /* cannot fail; error messages name the file */
-		file = "/dev/stdin";
-	}
-	if (backup_restore(file, dir, addr, print_valid, &node, err, sizeof err) < 0) {
+	if (backup_restore(seekable(file), dir, addr, print_valid, &node, err, sizeof err) < 0) {
 		ctl_fail(CTL_FAILED, "%s", err);
 	}
 	(void)printf(
@@ -281,4 +290,59 @@ int ctl_restore(const struct ctl *ctl)
 		    "and newer ones are unknown: check 'coordctl token list' when the node runs\n",
 		stderr);
 	return CTL_OK;
+}
+
+static void print_note(const char *path, const char *text)
+{
+	CLEANUP(freep) char *word = shell_word(path);
+
+	(void)fprintf(stderr, "coordctl: %s: %s\n", word, text);
+}
+
+static void warn_of_files(uint64_t count, const char *text)
+{
+	if (count > 0) {
+		(void)fprintf(stderr, "coordctl: %llu of the files could not be given %s\n",
+			(unsigned long long)count, text);
+	}
+}
+
+static int restore_files(const struct ctl *ctl)
+{
+	struct extract_totals t;
+	char err[1024];
+
+	if (ctl->dir != NULL || ctl->address != NULL) {
+		ctl_usage("%s does not go with --to", ctl->dir != NULL ? "--dir" : "--listen");
+	}
+	if (extract_backup(seekable(ctl->operands[0]), ctl->to, print_note, &t, err, sizeof err) <
+		0) {
+		ctl_fail(CTL_FAILED, "%s", err);
+	}
+	warn_of_files(t.without_owner, "their owner or group: that needs root");
+	warn_of_files(t.without_ttl, "their ttl: that needs a filesystem with extended attributes");
+	if (t.errors > 0) {
+		ctl_fail(CTL_FAILED,
+			"the backup is intact, but %s is incomplete: try a directory on another "
+			"disk",
+			ctl->to);
+	}
+	if (t.in_redis > 0) {
+		ctl_fail(CTL_FAILED,
+			"the backup is intact, but lacks the bytes that are in Redis: see "
+			"docs/reference/backups.md#with-redis. All else is in %s",
+			ctl->to);
+	}
+	(void)printf(ctl->json ? "{\"values\":%llu,\"jobs\":%llu}\n"
+			       : "the backup is intact. Values: %llu, jobs: %llu\n",
+		(unsigned long long)t.values, (unsigned long long)t.jobs);
+	return CTL_OK;
+}
+
+int ctl_restore(const struct ctl *ctl)
+{
+	if (ctl->to == NULL && ctl->dir == NULL && ctl->address == NULL) {
+		ctl_usage("--dir DIR is missing, or --to DIR for ordinary files");
+	}
+	return ctl->to != NULL ? restore_files(ctl) : restore_node(ctl);
 }

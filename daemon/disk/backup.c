@@ -145,6 +145,26 @@ static void end_sessions(struct state *s)
 	}
 }
 
+static void end_holders(struct state *s)
+{
+	end_leases(s);
+	last_runs_excuse(s);
+	end_sessions(s);
+	state_drop_ephemeral(s);
+}
+
+int backup_load(const char *file, struct backup_backlog *backlog, struct state **ret_state,
+	struct snap_err err)
+{
+	struct snap_id id;
+	const int rc = load(file, backlog, ret_state, &id, err);
+
+	if (rc == 0) {
+		end_holders(*ret_state);
+	}
+	return rc;
+}
+
 /* -EUCLEAN, without a sentence: a chunk is damaged. */
 static int write_state(struct snap_file *f, struct state *s, uint64_t term,
 	const struct raft_config *config, struct snap_err err)
@@ -344,10 +364,7 @@ int backup_restore(const char *file, const char *dir, const char *addr,
 		rc = skip_old_tokens(s, text);
 	}
 	if (rc == 0) {
-		end_leases(s);
-		last_runs_excuse(s);
-		end_sessions(s);
-		state_drop_ephemeral(s);
+		end_holders(s);
 		state_set_restored(s, clock_unix_ms());
 		*ret_node = i.id = self.id = state_member_max(s) + 1;
 		(void)snprintf(self.addr, sizeof self.addr, "%s", addr);

@@ -18,6 +18,9 @@
 #include "include/coordfs/token.h"
 #include "daemon/disk/snapshots/file.h"
 
+struct backup_backlog;
+struct state;
+
 /* Messages that a backup lacks. */
 struct backup_gap {
 	const char *queue;
@@ -33,6 +36,10 @@ struct backup_salvage {
 /* Each returns 0 or a negative errno, with one sentence in `err`. */
 /* Reads the whole file. -EUCLEAN: damaged, or not a backup. */
 int backup_check(const char *file, struct snap_id *ret_id, char *err, size_t err_size);
+/* Reads the whole file into a state with the values and messages that a restore would bring back.
+ */
+int backup_load(const char *file, struct backup_backlog *backlog, struct state **ret_state,
+	struct snap_err err);
 /* Writes a backup of the directory of a stopped node to `file`, and syncs it. Damaged messages are
  * an error, unless there is a `salvage`. */
 int backup_of_dir(const char *dir, const char *file, const struct backup_salvage *salvage,

@@ -191,21 +191,27 @@ has_all() {
 	cmp <(jobs_from 2 && echo new) <(cat "$tree/queues/jobs@drain")
 }
 
+unpack() { # ARCHIVE
+	rm -rf "$work/saved"
+	mkdir "$work/saved"
+	tar -C "$work/saved" --no-same-owner -xf "$1"
+}
+
+is_among() { [[ " $2 " == *" $(basename "$1" .tar.xz) "* ]]; } # ARCHIVE COMMITS
+
 # each_release COMMAND CHECK: runs the command for each archive, which is unpacked in $work/saved. CHECK is for its leases.
 each_release() {
 	local archive
 
 	for archive in "$SOURCE"/tests/mount/cluster/released/*.tar.xz; do
-		rm -rf "$work/saved"
-		mkdir "$work/saved"
-		tar -C "$work/saved" --no-same-owner -xf "$archive"
+		unpack "$archive"
 		"$1"
 		has_all
-		if [[ " $BEFORE_0_4 " != *" $(basename "$archive" .tar.xz) "* ]]; then
+		if ! is_among "$archive" "$BEFORE_0_4"; then
 			has_more early
 			has_more late
 		fi
-		if [[ " $BEFORE_0_5 " != *" $(basename "$archive" .tar.xz) "* ]]; then
+		if ! is_among "$archive" "$BEFORE_0_5"; then
 			"$2" early
 			"$2" late
 			has_cron early
@@ -227,9 +233,38 @@ directories_open() { each_release open_directory has_leases; }
 # Checks C13.
 backups_are_restored() { each_release restore_backup leases_have_ended; }
 
+has_files() { # ARCHIVE PREFIX
+	expect_equal "waits dies" "$(cat "queues/$2-failing"{,@dead} | xargs)" "the job and the dead letter"
+	cmp <(large) "cache/$2/large"
+	expect_equal "private 640" "$(cat "cache/$2/größe") $(stat -c %a "cache/$2/größe")" "value and mode"
+	if ! is_among "$1" "$BEFORE_0_4"; then
+		expect_equal größe "$(readlink "cache/$2/symbolic")" "the symbolic link"
+		[ "cache/$2/hard" -ef "cache/$2/large" ]
+		expect_equal later "$(cat "queues/$2-delayed@delayed")" "the delayed job"
+	fi
+	if ! is_among "$1" "$BEFORE_0_5"; then
+		expect_equal job "$(cat "queues/$2-leased")" "the job of the lease"
+		absent "cache/$2-held"
+	fi
+}
+
+backups_become_ordinary_files() {
+	local archive
+
+	for archive in "$SOURCE"/tests/mount/cluster/released/*.tar.xz; do
+		unpack "$archive"
+		"$BUILD/coordctl" restore "$work/saved/backup" --to "$work/saved/files"
+		cd "$work/saved/files" || return
+		cmp <(jobs_from 2) queues/jobs
+		has_files "$archive" early
+		has_files "$archive" late
+		cd "$work" || return
+	done
+}
+
 if [ "${1:-}" = save ]; then
 	archive=$2
 	run_cases an_archive_is_saved
 else
-	run_cases directories_open backups_are_restored
+	run_cases directories_open backups_are_restored backups_become_ordinary_files
 fi
