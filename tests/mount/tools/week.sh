@@ -40,7 +40,7 @@ show_machines() {
 
 case ${COORDFS_DAYS:-short} in
 short) days=$(shuffled "${SHORT_DAYS[@]}") ;;
-all) days=$(shuffled "${SHORT_DAYS[@]}" "${OTHER_DAYS[@]}") ;;
+all) days=$(shuffled "${SHORT_DAYS[@]}" "${OTHER_DAYS[@]}" && echo "${LAST_DAYS[@]}") ;;
 *) days=$COORDFS_DAYS ;;
 esac
 

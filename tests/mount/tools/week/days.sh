@@ -90,6 +90,34 @@ directories_of_values_are_removed_and_put_back() {
 	evening
 }
 
+values_that_were_removed_by_mistake_come_back_from_a_backup() {
+	local server limit
+	server=$(one_of "${SERVERS[@]}")
+	morning
+	limit=$(at "$server" cat /etc/app/limit)
+	at "$server" sh -c 'find /mnt/coord/cache/app -type f -exec sync {} +'
+	run "$server" backup
+	at "$(one_of "${CLIENTS[@]}")" rm -r /mnt/coord/cache/app
+	all_have loaded "$limit" "${MOUNTED[@]}"
+	run "$server" backup-check
+	run "$server" backup-copy
+	all_have loaded "$limit conf$limit" "${MOUNTED[@]}"
+	evening
+}
+
+# By default, systemd gives up after five starts.
+a_server_cannot_start_for_a_while() {
+	local server
+	server=$(one_of "${SERVERS[@]}")
+	morning "$server"
+	at "$server" mv /etc/coordfs/secret /etc/coordfs/away
+	reboot_machine "$server"
+	wait_until 30 has_restarted "$server" coordd 6
+	expect_equal 0 "$(at "$server" systemctl show -P StartLimitIntervalUSec coordd)" "the limit for starts"
+	at "$server" mv /etc/coordfs/away /etc/coordfs/secret
+	evening
+}
+
 # The socket goes with the directory, so coordctl on that server may lose its leases.
 a_data_directory_is_moved_away_and_put_back() {
 	local server
@@ -208,8 +236,64 @@ the_tokens_are_replaced() {
 	evening
 }
 
+# --- the end: these days give up the installation, so they have no evening --------------------------
+
+# Each client is in the cluster of n1, and so does not get a lock that is held there.
+clients_respect() { # LOCK
+	local i
+	at 1 coordctl lock acquire --lease "$1" --ttl 1h "$1"
+	at 1 coordctl put "$1" held
+	for i in "${CLIENTS[@]}"; do
+		wait_until 60 at "$i" grep held "/mnt/coord/cache/$1"
+		expect_status 1 at "$i" flock -n "/mnt/coord/locks/$1" true
+	done
+}
+
+# n2 and n3 are a majority of the old cluster. For a while, a client reaches only them.
+lost_servers_return_after_a_restore() {
+	local join i
+	power_off 2
+	power_off 3
+	run 1 loss-stop
+	for i in "${CLIENTS[@]}"; do
+		run "$i" loss-clients
+	done
+	run 1 loss-backup
+	run 1 loss-restore
+	join=$(run 1 loss-token | grep '^coordctl join')
+	for i in "${CLIENTS[@]}"; do
+		at "$i" sh -c "${join/n1:7101/n1:7101,n2:7101,n3:7101}" # as if new servers had the old names
+	done
+	power_on 2
+	power_on 3
+	wait_until 60 at 2 coordctl put old-cluster works
+	cut_off 1
+	reboot_machine 5
+	wait_until 60 at 5 sh -c 'journalctl -q -u coordd | grep "n[23]:7101 refuses the token"'
+	expect_failure at 5 flock -n /mnt/coord/locks/restored true
+	join_again 1
+	clients_respect restored
+}
+
+# The clients run on, and get only the new token.
+the_cluster_is_set_up_anew() {
+	local join i
+	power_off 2
+	power_off 3
+	at 1 rm -rf /var/lib/coordfs.old
+	run 1 loss-stop
+	run 1 init
+	join=$(run 1 client-token | tail -n 1)
+	for i in "${CLIENTS[@]}"; do
+		at "$i" sh -c "$join"
+	done
+	clients_respect anew
+}
+
 SHORT_DAYS=(the_leading_server_is_dead_for_a_while coordd_stops_while_the_tree_is_in_use the_tokens_are_replaced)
 OTHER_DAYS=(
 	a_machine_reboots a_server_is_dead_for_minutes directories_of_values_are_removed_and_put_back a_data_directory_is_moved_away_and_put_back
 	all_servers_reboot_one_at_a_time a_machine_is_replaced all_machines_are_upgraded a_release_is_deployed
+	values_that_were_removed_by_mistake_come_back_from_a_backup a_server_cannot_start_for_a_while
 )
+LAST_DAYS=(lost_servers_return_after_a_restore the_cluster_is_set_up_anew)
