@@ -296,7 +296,7 @@ void bytes_gone(struct node *n, const struct value *v)
 	c = copy_new(n, v, v->data);
 	c->key = cache_key_of(v);
 	c->version = last.version;
-	c->attr = v->attr;
+	c->attr = value_attr(v);
 	DL_APPEND(n->caches->gone, c);
 	fetch_some(c);
 }

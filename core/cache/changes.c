@@ -7,16 +7,17 @@
 
 static struct core_stored stored_of(const struct node *n, const struct value *name)
 {
-	const struct value *v = name->names != 0 ? state_value(n->state, name->names) : name;
+	const struct value *v =
+		name->rare->names != 0 ? state_value(n->state, name->rare->names) : name;
 
 	return (struct core_stored){.dir = name->dir != NULL ? name->dir->file : 0,
 		.name = name->dir != NULL ? value_name(name) : (struct core_name){"", 0},
 		.file = v->file,
 		.directory = v->directory,
 		.symlink = v->symlink,
-		.hidden = v->hidden != 0,
-		.links = 1 + v->n_further,
-		.attr = v->attr,
+		.hidden = v->rare->hidden != 0,
+		.links = 1 + v->rare->n_further,
+		.attr = value_attr(v),
 		.version = v->version,
 		.placed = name->place,
 		.changed = v->changed};
@@ -82,6 +83,6 @@ void core_stored_names(struct core *c, uint64_t file,
 
 	while (found(c, name, &stored)) {
 		each(ctx, &stored);
-		name = name == first ? first->further : name->further_next;
+		name = name == first ? first->rare->further : name->rare->further_next;
 	}
 }

@@ -44,7 +44,7 @@ struct ephemeral *check_soon(struct node *n, uint64_t file)
 
 static bool has_mark(const struct value *v)
 {
-	return v != NULL && v->attr.maker.session != 0;
+	return v != NULL && v->rare->maker.session != 0;
 }
 
 void check_if_ephemeral(struct node *n, uint64_t file)
@@ -103,7 +103,7 @@ void check_done(struct ephemeral *e, uint64_t next_ms)
 		return;
 	}
 	if (has_mark(v)) {
-		watch_mark(e, &v->attr.maker);
+		watch_mark(e, &v->rare->maker);
 	}
 	heap_remove(&e->node->caches->checks, &e->due);
 	if (next_ms != UINT64_MAX) {
@@ -140,7 +140,8 @@ void ephemeral_session_changed(struct node *n, const struct session *s)
 
 static void check_name(struct node *n, const struct value *name)
 {
-	const struct value *v = name->names != 0 ? state_value(n->state, name->names) : name;
+	const struct value *v =
+		name->rare->names != 0 ? state_value(n->state, name->rare->names) : name;
 
 	if (has_mark(v)) {
 		(void)check_soon(n, v->file);
@@ -178,7 +179,7 @@ static void check_restored(struct node *n)
 {
 	ephemeral_review(n);
 	for (const struct value *v = state_values_ephemeral(n->state); v != NULL;
-		v = v->maker_next) {
+		v = v->rare->maker_next) {
 		(void)check_soon(n, v->file);
 	}
 }

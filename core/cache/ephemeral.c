@@ -30,7 +30,7 @@ static const struct core_maker *mark_of(const struct node *n, const struct value
 {
 	const struct cache_image *im = image_find(n, v->file);
 
-	return im != NULL ? &im->is.attr.maker : &v->attr.maker;
+	return im != NULL ? &im->is.attr.maker : &v->rare->maker;
 }
 
 /* Tokens of one name share their leases, so the rules of each of them count. */
@@ -105,8 +105,8 @@ void core_ephemeral_review(struct core *c, bool at_start)
 	struct node *n = node_of_core(c);
 
 	for (const struct value *v = state_values_ephemeral(n->state); at_start && v != NULL;
-		v = v->maker_next) {
-		const struct cluster_lease *l = state_lease(n->state, v->attr.maker.session);
+		v = v->rare->maker_next) {
+		const struct cluster_lease *l = state_lease(n->state, v->rare->maker.session);
 
 		if (l != NULL &&
 			(l->session.node == n->o.raft.id || bearer_is_of_cluster(l->bearer))) {
@@ -281,22 +281,22 @@ static bool remove_if_unmade(struct node *n, struct ephemeral *e)
 	const struct value *v = state_value(n->state, e->file);
 	bool barred;
 
-	if (v == NULL || v->attr.maker.session == 0) {
+	if (v == NULL || v->rare->maker.session == 0) {
 		return false;
 	}
 	note_if_allowed(n, e, v);
 	barred = is_barred(n, v);
-	if (!barred && maker_lives(n, v->file, &v->attr.maker)) {
+	if (!barred && maker_lives(n, v->file, &v->rare->maker)) {
 		return false;
 	}
-	if (e->ended_lease != v->attr.maker.session && mark_awaits_standby(n, &v->attr.maker)) {
-		e->ended_lease = v->attr.maker.session;
+	if (e->ended_lease != v->rare->maker.session && mark_awaits_standby(n, &v->rare->maker)) {
+		e->ended_lease = v->rare->maker.session;
 		e->ended_ms = n->now_ms;
 	}
 	if (is_kept_for_standby(n, v)) {
 		return true;
 	}
-	if (barred || mark_is_own(n, &v->attr.maker)) {
+	if (barred || mark_is_own(n, &v->rare->maker)) {
 		op_expire(n, v, true);
 	} else if (cache_home_of(n, cache_key_of(v)) == n->o.raft.id) {
 		op_expire(n, v, false);

@@ -231,9 +231,9 @@ struct cache_image *image_get(struct node *n, const struct value *v, struct cach
 	im->is = (struct cache_value){.file = v->file,
 		.version = v->version,
 		.revision = v->revision,
-		.attr = v->attr,
+		.attr = value_attr(v),
 		.data = data != NULL ? core_data_ref(data) : core_data_new()};
-	im->hidden = v->hidden != 0;
+	im->hidden = v->rare->hidden != 0;
 	im->base = data != NULL ? core_data_ref(data) : NULL;
 	im->base_revision = v->revision;
 	return im;
@@ -548,9 +548,9 @@ static bool may_go_along(const struct node *n, const struct cache_image *im)
 {
 	const struct value *v = state_value(n->state, im->is.file);
 
-	return v != NULL && v->hidden == 0 && cache_key_of(v) == im->line->key &&
+	return v != NULL && v->rare->hidden == 0 && cache_key_of(v) == im->line->key &&
 	       core_data_size(im->is.data) <= CORE_DATA_PIECE && n->o.writeback_ms > 0 &&
-	       im->is.attr.maker.session == 0 && v->attr.maker.session == 0;
+	       im->is.attr.maker.session == 0 && v->rare->maker.session == 0;
 }
 
 const struct cache_image *image_along(const struct node *n, const struct cache_line *l)

@@ -31,10 +31,10 @@ static void add_name(
 	const struct value *v = state_name(n->state, dir, name);
 
 	add_key(k, cache_key(dir, name));
-	if (v != NULL && v->names != 0) {
-		add_key(k, cache_key_of(state_value(n->state, v->names)));
-	} else if (v != NULL && v->further != NULL) {
-		add_key(k, cache_key_of(v->further));
+	if (v != NULL && v->rare->names != 0) {
+		add_key(k, cache_key_of(state_value(n->state, v->rare->names)));
+	} else if (v != NULL && v->rare->further != NULL) {
+		add_key(k, cache_key_of(v->rare->further));
 	}
 }
 

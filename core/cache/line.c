@@ -517,7 +517,8 @@ bool core_cache_keep(struct core *c, struct core_keep *k, uint64_t file)
 	if (bytes_here(l, v) == NULL && im == NULL) {
 		return false; /* READs could not be answered while the kernel drops it */
 	}
-	if (v->hidden != 0 && (v->hidden != n->lease.session || im == NULL || !im->show)) {
+	if (v->rare->hidden != 0 &&
+		(v->rare->hidden != n->lease.session || im == NULL || !im->show)) {
 		return false; /* a restart of its creator's node removes it, without a recall */
 	}
 	k->cached = !core_cache_reads_through(c, file) && add_keep(n, l, k);

@@ -45,9 +45,9 @@ static struct cache_loss *find_name(const struct node *n, uint64_t key)
 }
 
 /* Does this state of the value lack the change, and was it not written anew since? */
-static bool lacks(const struct cache_loss *l, uint64_t revision, const struct core_cache_attr *attr)
+static bool lacks(const struct cache_loss *l, uint64_t revision, uint64_t generation)
 {
-	if (attr->generation >= l->revision) {
+	if (generation >= l->revision) {
 		return false;
 	}
 	return l->only_here ? revision != l->revision : revision < l->revision;
@@ -60,14 +60,15 @@ static bool main_memory_lacks(const struct node *n, const struct cache_loss *l)
 	if (v == NULL) {
 		return state_index(n->state) < l->file; /* otherwise it was removed */
 	}
-	return lacks(l, v->revision, &v->attr);
+	return lacks(l, v->revision, v->generation);
 }
 
 static bool is_lost(const struct node *n, const struct cache_loss *l)
 {
 	const struct cache_image *im = image_find(n, l->file);
 
-	return main_memory_lacks(n, l) && (im == NULL || lacks(l, im->is.revision, &im->is.attr));
+	return main_memory_lacks(n, l) &&
+	       (im == NULL || lacks(l, im->is.revision, im->is.attr.generation));
 }
 
 bool losses_have(const struct node *n, uint64_t file)
@@ -300,7 +301,7 @@ void losses_changed(struct node *n, const struct value *v, bool whole, bool repa
 {
 	struct cache_loss *l;
 
-	if (v->hidden != 0) {
+	if (v->rare->hidden != 0) {
 		inherit(n, v);
 	}
 	l = find(n, v->file);

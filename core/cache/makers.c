@@ -152,7 +152,7 @@ bool mark_awaits_standby(const struct node *n, const struct core_maker *mark)
 void makers_value_gone(struct node *n, const struct value *v)
 {
 	struct maker *m =
-		v->attr.maker.session != 0 ? maker_here(n, v->file, &v->attr.maker) : NULL;
+		v->rare->maker.session != 0 ? maker_here(n, v->file, &v->rare->maker) : NULL;
 
 	if (m != NULL) {
 		maker_end(m);

@@ -52,7 +52,7 @@ bool value_is_unseen(const struct node *n, uint64_t file)
 	const struct value *v = state_value(n->state, file);
 	const struct cache_image *im = image_find(n, file);
 
-	return v != NULL && v->hidden != 0 && (im == NULL || !im->show);
+	return v != NULL && v->rare->hidden != 0 && (im == NULL || !im->show);
 }
 
 /* Submit the bytes first: commands are applied in order. So no name ever appears without its bytes,

@@ -93,15 +93,17 @@ static void entry_changed(struct node *n, const struct value *name, bool whole)
 
 void caches_name_changed(struct node *n, const struct value *name, bool gone)
 {
-	const struct value *v = name->names != 0 ? state_value(n->state, name->names) : name;
+	const struct value *v =
+		name->rare->names != 0 ? state_value(n->state, name->rare->names) : name;
 	const bool moved = v->directory && !gone && v->file != state_index(n->state);
 	const bool written = !v->directory && !v->symlink && v->written == state_index(n->state);
 
-	if (!gone && v->hidden == 0) {
+	if (!gone && v->rare->hidden == 0) {
 		losses_name_shown(n, name);
 	}
 	entry_changed(n, v, moved);
-	for (const struct value *other = v->further; other != NULL; other = other->further_next) {
+	for (const struct value *other = v->rare->further; other != NULL;
+		other = other->rare->further_next) {
 		entry_changed(n, other, false);
 	}
 	if (!written && n->caches->steps != NULL) {

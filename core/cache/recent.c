@@ -67,7 +67,7 @@ static bool visit(const struct node *n, uint64_t top, const struct recent_name *
 		path[len++] = '/';
 	}
 	v = state_value_named(n->state, r->dir, name);
-	if (v != NULL && v->hidden == 0) {
+	if (v != NULL && v->rare->hidden == 0) {
 		e = (struct core_cache_entry){.file = v->file,
 			.version = value_version(v),
 			.directory = v->directory,

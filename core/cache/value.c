@@ -17,12 +17,12 @@ void value_describe(const struct value *v, const struct cache_line *l, const str
 		.dir = v->dir != NULL ? v->dir->file : 0,
 		.directory = v->directory,
 		.symlink = v->symlink,
-		.links = 1 + v->n_further,
-		.hidden = v->hidden != 0 && (im == NULL || !im->show),
-		.attr = im != NULL ? im->is.attr : v->attr,
+		.links = 1 + v->rare->n_further,
+		.hidden = v->rare->hidden != 0 && (im == NULL || !im->show),
+		.attr = im != NULL ? im->is.attr : value_attr(v),
 		.version = MAX(im != NULL ? im->is.version : 0, value_version(v)),
 	};
-	ret_info->attr.mtime_ns += v->same_ms * UINT64_C(1000);
+	ret_info->attr.mtime_ns += v->rare->same_ms * UINT64_C(1000);
 	if (!v->directory) {
 		ret_info->data = im != NULL ? im->is.data : bytes_here(l, v);
 		ret_info->size = core_data_size(im != NULL ? im->is.data : v->data);
@@ -191,8 +191,8 @@ bool core_cache_is_current(struct core *c, uint64_t dir, struct core_name name)
 /* As core_ephemeral_is_empty(), for a value of another node. */
 static bool is_unfilled(const struct node *n, const struct value *v)
 {
-	return v->attr.maker.session != 0 && core_data_size(v->data) == 0 &&
-	       !mark_is_own(n, &v->attr.maker);
+	return v->rare->maker.session != 0 && core_data_size(v->data) == 0 &&
+	       !mark_is_own(n, &v->rare->maker);
 }
 
 bool core_cache_next(
@@ -212,16 +212,17 @@ bool core_cache_next(
 			return false;
 		}
 		*cursor = name->place;
-		v = name->names != 0 ? state_value(n->state, name->names) : name;
-		im = v->hidden != 0 ? image_find(n, v->file) : NULL;
-	} while ((v->hidden != 0 && v->hidden == n->lease.session && (im == NULL || !im->show)) ||
+		v = name->rare->names != 0 ? state_value(n->state, name->rare->names) : name;
+		im = v->rare->hidden != 0 ? image_find(n, v->file) : NULL;
+	} while ((v->rare->hidden != 0 && v->rare->hidden == n->lease.session &&
+			 (im == NULL || !im->show)) ||
 		 is_unfilled(n, v));
 	*ret_entry = (struct core_cache_entry){.name = value_name(name),
 		.file = v->file,
 		.version = value_version(v),
 		.directory = v->directory,
 		.symlink = v->symlink,
-		.hidden = v->hidden != 0};
+		.hidden = v->rare->hidden != 0};
 	return true;
 }
 
@@ -278,7 +279,8 @@ static uint64_t grown_under(const struct node *n, const struct rights *r)
 	for (const struct cache_image *im = n->caches->images; im != NULL; im = im->next) {
 		const struct value *v = state_value(n->state, im->is.file);
 		const uint64_t size = core_data_size(im->is.data);
-		const uint64_t stored = v != NULL ? core_data_size(v->data) + v->draft_bytes : 0;
+		const uint64_t stored =
+			v != NULL ? core_data_size(v->data) + v->rare->draft_bytes : 0;
 
 		if (size <= stored) {
 			continue;
@@ -402,7 +404,7 @@ static void apply_change(struct node *n, const struct value *v, struct cache_ima
 		im->is.attr.mode = without_setid(im->is.attr.mode);
 	}
 	core_cache_attr_set(&im->is.attr, change->set, &change->attr);
-	value_attr_changed(&im->is.attr, n->unix_ms);
+	value_advance_ctime(&im->is.attr.ctime_ns, n->unix_ms);
 	image_count_change(n, im);
 	/* cp(1) sets the mode of a value that it is filling, and the kernel names no descriptor. */
 	if (!change->hold && !change->is_open &&
@@ -483,7 +485,7 @@ enum status core_cache_change(struct core *c, uint64_t file, const struct core_c
 	if (change->maker != NULL || is.attr.maker.session != 0) {
 		makers_changed(n, im, change->maker, replaces_bytes(change));
 	}
-	if (im->show && v->hidden != 0) {
+	if (im->show && v->rare->hidden != 0) {
 		image_write(n, im); /* makes it visible in directory listings soon */
 	}
 	if (l->watches != NULL) {

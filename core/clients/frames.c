@@ -81,7 +81,7 @@ static bool may_return(struct check *c, Wire__CacheReturn *w)
 	if (w->value == NULL) {
 		return true;
 	}
-	if (v != NULL && v->file == w->value->file && v->names == 0 && !v->directory &&
+	if (v != NULL && v->file == w->value->file && v->rare->names == 0 && !v->directory &&
 		!v->symlink && access_value(c->state, c->rights, VERB_WRITE, v, &c->lacks) &&
 		(w->value->data.len <= VALUE_SMALL ||
 			access_size(c->state, c->rights, c->quota_format, v, w->value->data.len))) {

@@ -7,7 +7,7 @@
 
 bool key_dir_is_public(const struct value *dir)
 {
-	while (dir != NULL && (dir->dir == NULL || (dir->attr.mode & 05) == 05)) {
+	while (dir != NULL && (dir->dir == NULL || (dir->mode & 05) == 05)) {
 		dir = dir->dir;
 	}
 	return dir == NULL;

@@ -57,8 +57,9 @@ static void collect_jobs(const struct state *s, struct row *rows, size_t n_rows)
 
 static void collect_values(const struct state *s, struct row *rows, size_t n_rows)
 {
-	for (const struct value *v = state_values_ephemeral(s); v != NULL; v = v->maker_next) {
-		struct row *row = find_row(rows, n_rows, v->attr.maker.session);
+	for (const struct value *v = state_values_ephemeral(s); v != NULL;
+		v = v->rare->maker_next) {
+		struct row *row = find_row(rows, n_rows, v->rare->maker.session);
 
 		if (row != NULL && row->n_values++ < NAMED_MAX) {
 			row->values[row->n_values - 1] = v;

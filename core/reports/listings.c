@@ -460,8 +460,8 @@ static void report_ephemeral(const struct node *n, struct json *j)
 	size_t count = 0;
 
 	for (const struct value *v = state_values_ephemeral(n->state); v != NULL;
-		v = v->maker_next) {
-		if (state_maker_session(n->state, &v->attr.maker) != NULL &&
+		v = v->rare->maker_next) {
+		if (state_maker_session(n->state, &v->rare->maker) != NULL &&
 			count++ < EXAMINED_MAX) {
 			turns_add(&rows, v, (struct core_name){0}, count);
 		}
@@ -470,7 +470,7 @@ static void report_ephemeral(const struct node *n, struct json *j)
 	json_open(j, "ephemeral", '[');
 	for (size_t i = 0; i < rows.n; i++) {
 		const struct value *v = rows.at[i].object;
-		const struct core_maker *maker = &v->attr.maker;
+		const struct core_maker *maker = &v->rare->maker;
 		const struct session *s = state_maker_session(n->state, maker);
 		struct lease_label room;
 		const char *name = s->is_lease ? lease_label(state_lease(n->state, s->id), &room)

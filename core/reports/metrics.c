@@ -393,7 +393,7 @@ static void put_cron_jobs(struct scrape *s)
 	const struct value *v = state_values_with_runs(s->node->state);
 
 	put_head(s);
-	for (unsigned i = 0; i < JOBS_MAX && v != NULL; i++, v = v->run_next) {
+	for (unsigned i = 0; i < JOBS_MAX && v != NULL; i++, v = v->rare->run_next) {
 		struct core_name tab;
 
 		if (cron_has_value(v, &tab) && cron_mark_of(v) == NULL && key_is_public(v)) {
@@ -403,7 +403,8 @@ static void put_cron_jobs(struct scrape *s)
 				wire_buf_print(&s->text, "/");
 			}
 			put_escaped(&s->text, value_name(v).bytes, value_name(v).len);
-			wire_buf_print(&s->text, "\"} %" PRIu32 "\n", v->attr.run.succeeded_unix_s);
+			wire_buf_print(
+				&s->text, "\"} %" PRIu32 "\n", v->rare->run.succeeded_unix_s);
 		}
 	}
 }

@@ -471,7 +471,8 @@ void core_report_burst(
 
 void news_value(struct node *n, const struct value *name, bool gone)
 {
-	const struct value *v = name->names != 0 ? state_value(n->state, name->names) : name;
+	const struct value *v =
+		name->rare->names != 0 ? state_value(n->state, name->rare->names) : name;
 	char path[KEY_BYTES_MAX];
 	char version[24];
 	struct core_name key;

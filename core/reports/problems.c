@@ -703,7 +703,7 @@ static bool holds_its_lock(const struct node *n, const struct value *record)
 /* NULL: the job is well. A run records its result before it releases its lock. */
 static const char *trouble_of_job(const struct node *n, const struct value *record, bool of_cron)
 {
-	const struct core_last_run run = record->attr.run;
+	const struct core_last_run run = record->rare->run;
 	const bool overdue = run.due_unix_s != 0 && n->unix_ms / 1000 >= run.due_unix_s;
 
 	if (run.result == CORE_RUN_FAILED) {
@@ -726,8 +726,8 @@ static const char *trouble_of_job(const struct node *n, const struct value *reco
 /* The record of a failed cron job is also written later, but is due since the failure. */
 static uint64_t trouble_unix_ms(const struct value *record, bool of_cron)
 {
-	const struct core_last_run run = record->attr.run;
-	const uint64_t written_ms = record->attr.mtime_ns / 1000000;
+	const struct core_last_run run = record->rare->run;
+	const uint64_t written_ms = record->mtime_ns / 1000000;
 
 	if (of_cron && run.result == CORE_RUN_FAILED && run.due_unix_s != 0) {
 		return MIN(written_ms, (uint64_t)run.due_unix_s * 1000);
@@ -742,11 +742,11 @@ static void find_periodic_jobs(const struct problems *p)
 	bool has_private = false;
 	char path[KEY_BYTES_MAX];
 
-	for (size_t i = 0; i < EXAMINED_MAX && v != NULL; i++, v = v->run_next) {
+	for (size_t i = 0; i < EXAMINED_MAX && v != NULL; i++, v = v->rare->run_next) {
 		const bool is_record = value_has_records(v->dir);
 		const bool of_cron = cron_has_value(v, &(struct core_name){0});
 		const char *trouble = is_record ? trouble_of_job(p->node, v, of_cron) : NULL;
-		const bool differs = of_cron && v->attr.run.differs;
+		const bool differs = of_cron && v->rare->run.differs;
 		const struct cron_mark *mark = differs ? cron_mark_of(v) : NULL;
 		struct core_name name = {0};
 

@@ -139,8 +139,9 @@ bool access_value(const struct state *s, const struct rights *r, enum verb verb,
 	if (r == NULL || v == NULL) {
 		return true;
 	}
-	v = v->names != 0 ? value_find(s, v->names) : v;
-	for (const struct value *name = v->further; name != NULL; name = name->further_next) {
+	v = v->rare->names != 0 ? value_find(s, v->rare->names) : v;
+	for (const struct value *name = v->rare->further; name != NULL;
+		name = name->rare->further_next) {
 		if (may_use_name(r, verb, name, ret_lacks)) {
 			return true;
 		}
@@ -277,7 +278,7 @@ static bool write_has_room(const struct state *s, const struct rights *r, const 
 
 	return r->quota == 0 || v == NULL ||
 	       (access_size(s, r, cmd->format, v, w->size) &&
-		       (w->begin || v->draft_bytes <= w->size));
+		       (w->begin || v->rare->draft_bytes <= w->size));
 }
 
 /* A name that exists needs no room. */
@@ -290,7 +291,7 @@ static bool creates_record(const struct state *s, const Wire__ValueCreate *w)
 {
 	const struct value *dir = value_find(s, w->dir);
 
-	if (dir == NULL || dir->n_children >= RECORDS_MAX || w->symlink.len > 0) {
+	if (dir == NULL || dir->rare->n_children >= RECORDS_MAX || w->symlink.len > 0) {
 		return false;
 	}
 	return dir->dir == NULL ? w->directory && value_name_is_of_records(name_of(w->name))

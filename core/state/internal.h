@@ -30,6 +30,7 @@
  *   queue_snapshot.c, queue_restore.c
  *   value.c     commands on the tree of values
  *   value_table.c  values by number and name
+ *   value_index.c, value_rare.c  their hash tables; the fields that few values have
  *   data.c      the bytes of a value
  *   value_snapshot.c, value_restore.c
  *   token.c     the tokens of client mounts and of the HTTP API
@@ -212,8 +213,8 @@ struct state {
 	struct finished_job *discarded; /* owned; by hh.next: those of removed queues */
 
 	struct value *values; /* owned; utlist, ordered by file: the root is the first */
-	struct value *values_by_file;
-	struct value *values_by_name;
+	struct value_index values_by_file;
+	struct value_index values_by_name;
 	struct value *loose; /* utlist by loose_prev/loose_next: hidden, or with a draft */
 	struct heap_node *expiry[EXPIRY_STAGES]; /* values with a time to live */
 	struct value *ephemeral; /* utlist by maker_prev/maker_next: values with a maker */
@@ -894,8 +895,8 @@ void value_stored_told(const struct state *s, const struct stored *what, enum st
 void value_set_data(struct state *s, struct value *v, struct core_data *data);
 /* Set `changed_unix_ms` before: a time to live counts from then. */
 void value_set_attr(struct state *s, struct value *v, struct core_cache_attr attr);
-/* expiry.c: the value's time to live begins anew, or it has none. */
-void value_plan_expiry(struct state *s, struct value *v);
+/* expiry.c: the value's time to live begins anew; 0: it has none. */
+void value_set_ttl(struct state *s, struct value *v, uint64_t ttl_ms);
 void value_hide(struct state *s, struct value *v, uint64_t session);
 void value_show(struct state *s, struct value *v);
 /* Begin a draft of a value that has none. */
@@ -908,6 +909,18 @@ void value_remove(struct state *s, struct value *v);
 void value_remove_name(struct state *s, struct value *v);
 /* Free up to `values` values; returns true when none is left. */
 bool value_table_free_some(struct state *s, size_t values);
+
+/* --- value_rare.c ------------------------------------------------------------------------- */
+
+extern const struct value_rare value_no_rare;
+/* Make `own_rare` valid. That of a directory or a further name always is. */
+void value_own_rare(struct value *v);
+/* Is any field of the two set? */
+bool value_attr_is_rare(const struct core_last_run *run, const struct core_maker *maker);
+bool value_needs_rare(const struct value *v);
+/* Call when a use of `own_rare` has ended: frees it after the last one. */
+void value_trim_rare(struct value *v);
+void value_free_rare(struct value *v);
 
 /* --- value_snapshot.c --------------------------------------------------------------------- */
 

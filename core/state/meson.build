@@ -45,6 +45,8 @@ core_sources += files(
   'queues/retry.c',
   'values/data.c',
   'values/value.c',
+  'values/value_index.c',
+  'values/value_rare.c',
   'values/value_restore.c',
   'values/value_snapshot.c',
   'values/value_table.c',

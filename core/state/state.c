@@ -38,6 +38,8 @@ struct state *state_new(const struct state_limits *limits, const struct state_ho
 	ASSERT(s->limits.waiters_max <= (size_t)1 << LOCK_TOKEN_SHIFT);
 	state_set_hooks(s, hooks);
 	s->format = WIRE_FORMAT;
+	s->values_by_file.kind = VALUES_BY_FILE;
+	s->values_by_name.kind = VALUES_BY_NAME;
 	(void)value_new(s, CORE_CACHE_ROOT, true); /* on the state's lists */
 	s->value_bytes = 0;                        /* the root does not count */
 	return s;

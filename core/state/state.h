@@ -402,9 +402,9 @@ struct expiry_time {
 void state_find_expired(struct state *s, struct expiry_time now);
 /* The next value that was found, or NULL. If it stays, it is found again after a while. */
 const struct value *state_value_expired(struct state *s, struct expiry_time now);
-/* The first value with a last run, or NULL; the others follow by `run_next`. */
+/* The first value with a last run, or NULL; the others follow by `rare->run_next`. */
 const struct value *state_values_with_runs(const struct state *s);
-/* The first ephemeral value, or NULL; the others follow by `maker_next`. */
+/* The first ephemeral value, or NULL; the others follow by `rare->maker_next`. */
 const struct value *state_values_ephemeral(const struct state *s);
 /* The session that keeps a value with this mark; NULL: there is none. */
 const struct session *state_maker_session(const struct state *s, const struct core_maker *mark);

@@ -257,44 +257,44 @@ static void add_value(uint64_t *h, const struct value *v, bool thin)
 	add_bytes(h, v->key, v->key_len);
 	add(h, v->place);
 	add(h, v->directory);
-	add(h, v->attr.mode);
-	add(h, v->attr.uid);
-	add(h, v->attr.gid);
-	add(h, v->attr.mtime_ns);
-	add(h, v->attr.ttl_ms);
-	add(h, v->attr.atime_ns);
-	add(h, v->attr.ctime_ns);
-	add(h, v->attr.generation);
-	if (v->attr.run.result != CORE_RUN_NONE) {
-		add(h, v->attr.run.result);
-		add(h, v->attr.run.due_unix_s);
+	add(h, v->mode);
+	add(h, v->uid);
+	add(h, v->gid);
+	add(h, v->mtime_ns);
+	add(h, value_ttl_ms(v));
+	add(h, v->atime_ns);
+	add(h, v->ctime_ns);
+	add(h, v->generation);
+	if (v->rare->run.result != CORE_RUN_NONE) {
+		add(h, v->rare->run.result);
+		add(h, v->rare->run.due_unix_s);
 	}
-	if (v->attr.maker.session != 0) {
-		add(h, v->attr.maker.session);
-		add(h, v->attr.maker.owner);
+	if (v->rare->maker.session != 0) {
+		add(h, v->rare->maker.session);
+		add(h, v->rare->maker.owner);
 	}
-	if (v->attr.maker.node != 0) {
-		add(h, v->attr.maker.node);
+	if (v->rare->maker.node != 0) {
+		add(h, v->rare->maker.node);
 	}
-	if (v->attr.maker.standby != 0) {
-		add(h, v->attr.maker.standby);
+	if (v->rare->maker.standby != 0) {
+		add(h, v->rare->maker.standby);
 	}
 	add(h, v->symlink);
-	add(h, v->names);
+	add(h, v->rare->names);
 	add(h, v->version);
 	add(h, v->revision);
 	add(h, v->changed_unix_ms);
-	add(h, v->hidden);
+	add(h, v->rare->hidden);
 	if (v->data != NULL && thin && !v->symlink) {
 		add(h, core_data_size(v->data));
 	} else if (v->data != NULL) {
 		add_data(h, v->data);
 	}
-	if (v->draft != NULL && !thin) {
-		add(h, v->draft_of);
-		add_data(h, v->draft);
+	if (v->rare->draft != NULL && !thin) {
+		add(h, v->rare->draft_of);
+		add_data(h, v->rare->draft);
 	}
-	DL_FOREACH2 (v->children, child, dir_next) {
+	DL_FOREACH2 (v->rare->children, child, dir_next) {
 		add(h, child->file);
 	}
 }

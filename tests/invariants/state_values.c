@@ -31,7 +31,7 @@ void data_check(const struct core_data *d)
 
 static bool is_loose(const struct value *v)
 {
-	return v->hidden != 0 || v->draft != NULL;
+	return v->rare->hidden != 0 || v->rare->draft != NULL;
 }
 
 static void check_further(const struct state *s, const struct value *v)
@@ -39,19 +39,20 @@ static void check_further(const struct state *s, const struct value *v)
 	const struct value *name;
 	size_t n = 0;
 
-	DL_FOREACH2 (v->further, name, further_next) {
-		ASSERT(name->names == v->file);
-		ASSERT(name->further_next == NULL || name->file < name->further_next->file);
+	DL_FOREACH2 (v->rare->further, name, rare->further_next) {
+		ASSERT(name->rare->names == v->file);
+		ASSERT(name->rare->further_next == NULL ||
+			name->file < name->rare->further_next->file);
 		n++;
 	}
-	ASSERT(n == v->n_further);
-	ASSERT(n == 0 || (v->data != NULL && v->hidden == 0));
+	ASSERT(n == v->rare->n_further);
+	ASSERT(n == 0 || (v->data != NULL && v->rare->hidden == 0));
 	ASSERT(!v->symlink || v->data != NULL);
-	if (v->names != 0) {
-		ASSERT(state_value(s, v->names) != NULL);
+	if (v->rare->names != 0) {
+		ASSERT(state_value(s, v->rare->names) != NULL);
 		ASSERT(!v->directory);
 		ASSERT(!is_loose(v));
-		ASSERT(v->attr.ttl_ms == 0);
+		ASSERT(value_ttl_ms(v) == 0);
 	}
 }
 
@@ -62,6 +63,7 @@ static uint64_t check_value(const struct state *s, const struct value *v)
 	size_t n = 0;
 
 	check_further(s, v);
+	ASSERT(value_needs_rare(v) == (v->rare != &value_no_rare));
 	ASSERT(value_find(s, v->file) == v);
 	ASSERT(v->file <= MAX(s->index, CORE_CACHE_ROOT));
 	ASSERT(v->next == NULL || v->file < v->next->file);
@@ -70,37 +72,43 @@ static uint64_t check_value(const struct state *s, const struct value *v)
 		ASSERT(v->dir->directory);
 		ASSERT(value_name_is_valid(value_name(v)));
 		ASSERT(value_child(s, v->dir->file, value_name(v)) == v);
+		ASSERT(state_name_of_line(s, XXH3_64bits(v->key, v->key_len)) == v);
 	}
-	DL_FOREACH2 (v->children, c, dir_next) {
+	DL_FOREACH2 (v->rare->children, c, dir_next) {
 		ASSERT(c->dir == v);
 		below += c->tally.own;
 		ASSERT(c->dir_next == NULL || c->place < c->dir_next->place);
 		n++;
 	}
-	ASSERT(n == v->n_children);
-	ASSERT(below == tally_total(v->child_names));
-	ASSERT(v->tally.own == below + VALUE_OVERHEAD + v->draft_bytes +
+	ASSERT(n == v->rare->n_children);
+	ASSERT(below == tally_total(v->rare->child_names));
+	ASSERT(v->tally.own == below + VALUE_OVERHEAD + v->rare->draft_bytes +
 				       (v->data != NULL ? core_data_size(v->data) : 0));
-	ASSERT((v->directory || v->names != 0) == (v->data == NULL));
-	ASSERT(v->hidden == 0 || session_find(s, v->hidden) != NULL);
-	ASSERT(v->draft == NULL || session_find(s, v->draft_of) != NULL);
-	if (v->draft != NULL) {
-		data_check(v->draft);
+	ASSERT((v->directory || v->rare->names != 0) == (v->data == NULL));
+	ASSERT(v->rare->hidden == 0 || session_find(s, v->rare->hidden) != NULL);
+	ASSERT(v->rare->draft == NULL || session_find(s, v->rare->draft_of) != NULL);
+	if (v->rare->draft != NULL) {
+		data_check(v->rare->draft);
 	}
 	if (v->data == NULL) {
 		return v->dir != NULL ? VALUE_OVERHEAD : 0;
 	}
 	data_check(v->data);
-	return VALUE_OVERHEAD + core_data_size(v->data) + v->draft_bytes;
+	return VALUE_OVERHEAD + core_data_size(v->data) + v->rare->draft_bytes;
 }
 
 static void check_expiry(const struct state *s, const struct value *v)
 {
-	const bool in_heap = v->expiry.prev != NULL || s->expiry[v->expiry_stage] == &v->expiry;
+	const struct value_expiry *e = v->expiry;
 
-	ASSERT(in_heap == (v->attr.ttl_ms != 0));
-	if (in_heap && v->expiry_stage == EXPIRY_ALIVE && v->expiry.key != UINT64_MAX) {
-		ASSERT(v->expiry.key == v->changed_unix_ms + v->attr.ttl_ms);
+	if (e == NULL) {
+		return;
+	}
+	ASSERT(e->of == v);
+	ASSERT(e->ttl_ms != 0);
+	ASSERT(e->node.prev != NULL || s->expiry[e->stage] == &e->node);
+	if (e->stage == EXPIRY_ALIVE && e->node.key != UINT64_MAX) {
+		ASSERT(e->node.key == v->changed_unix_ms + e->ttl_ms);
 	}
 }
 
@@ -116,31 +124,31 @@ void value_table_check(const struct state *s)
 
 	DL_FOREACH (s->values, v) {
 		bytes += check_value(s, v);
-		below += v->n_children;
+		below += v->rare->n_children;
 		loose += is_loose(v);
 		check_expiry(s, v);
-		expiring += v->attr.maker.session != 0;
-		expiring += v->attr.run.result != CORE_RUN_NONE;
-		names += v->names != 0;
-		names -= v->n_further;
+		expiring += v->rare->maker.session != 0;
+		expiring += v->rare->run.result != CORE_RUN_NONE;
+		names += v->rare->names != 0;
+		names -= v->rare->n_further;
 		n++;
 	}
 	ASSERT(n == s->n_values);
 	ASSERT(below == n);
 	ASSERT(names == 0); /* each further name is on its value's list */
-	ASSERT(HASH_COUNT(s->values_by_file) == n);
-	ASSERT(HASH_CNT(hh_name, s->values_by_name) == n - 1);
+	ASSERT(s->values_by_file.n_values == n);
+	ASSERT(s->values_by_name.n_values == n - 1);
 	ASSERT(bytes == s->value_bytes);
-	DL_FOREACH2 (s->loose, v, loose_next) {
+	DL_FOREACH2 (s->loose, v, rare->loose_next) {
 		ASSERT(is_loose(v));
 		loose--;
 	}
 	ASSERT(loose == 0);
-	DL_FOREACH2 (s->ephemeral, v, maker_next) {
+	DL_FOREACH2 (s->ephemeral, v, rare->maker_next) {
 		ASSERT(v->data != NULL);
 		expiring--;
 	}
-	DL_FOREACH2 (s->records, v, run_next) {
+	DL_FOREACH2 (s->records, v, rare->run_next) {
 		ASSERT(v->data != NULL);
 		expiring--;
 	}

@@ -162,21 +162,21 @@ void ephemeral_remade(void *node, uint64_t former, uint64_t file)
 /* Does the service of the value's mark live, and has its node a session? */
 static bool is_kept(struct sim *s, const struct state *st, const struct value *v)
 {
-	const struct session *of = state_maker_session(st, &v->attr.maker);
+	const struct session *of = state_maker_session(st, &v->rare->maker);
 
-	return of != NULL && s->services[of->node].serial == v->attr.maker.pid;
+	return of != NULL && s->services[of->node].serial == v->rare->maker.pid;
 }
 
 static void check_bytes(struct sim *s, const struct value *v)
 {
 	uint32_t serial = 0;
 
-	if (v->attr.maker.session != 0 && v->data->n_away == 0 &&
+	if (v->rare->maker.session != 0 && v->data->n_away == 0 &&
 		(core_data_read(v->data, 0, &serial, sizeof serial) != core_data_size(v->data) ||
-			serial != v->attr.maker.pid)) {
+			serial != v->rare->maker.pid)) {
 		sim_fail(s, "ephemeral",
 			"the value of service %" PRIu32 " has the bytes of %" PRIu32,
-			v->attr.maker.pid, serial);
+			v->rare->maker.pid, serial);
 	}
 }
 
@@ -192,7 +192,7 @@ bool ephemeral_gone(void *node, const struct core_cache_info *last)
 	if (v != NULL && is_kept(n->sim, st, v)) {
 		sim_fail(n->sim, "ephemeral",
 			"the value of service %" PRIu32 " is removed while it lives",
-			v->attr.maker.pid);
+			v->rare->maker.pid);
 	}
 	if (v != NULL) {
 		check_bytes(n->sim, v);

@@ -50,8 +50,9 @@ static void check(const struct linker *l)
 		uint64_t file = st == ST_OK ? info.file : 0;
 		uint32_t links = st == ST_OK ? info.links : 0;
 
-		if (st != ST_WAITING && (file != (v != NULL ? v->file : 0) ||
-						links != (v != NULL ? v->n_further + 1 : 0))) {
+		if (st != ST_WAITING &&
+			(file != (v != NULL ? v->file : 0) ||
+				links != (v != NULL ? v->rare->n_further + 1 : 0))) {
 			sim_fail(l->sim, "links",
 				"node %" PRIu64 " sees %s as file %" PRIu64 " with %" PRIu32
 				" names; it is %" PRIu64,

@@ -590,12 +590,12 @@ void values_check_main(const struct sim_node *n)
 			truth_of(t)->saved == 0 && is_newest) {
 			truth_of(t)->saved = v->written;
 		}
-		if (v != NULL && v->hidden != 0) {
+		if (v != NULL && v->rare->hidden != 0) {
 			t->hidden = v->file;
 		} else if (v != NULL) {
 			t->shown = v->file;
 		}
-		if (v != NULL && v->hidden == 0 && !is_unsure(t)) {
+		if (v != NULL && v->rare->hidden == 0 && !is_unsure(t)) {
 			t->floor = MAX(t->floor, v->version);
 		}
 	}
@@ -625,7 +625,7 @@ void values_check_end(struct sim *s)
 			data = store_value(s, node_state(n->node), v);
 			info = (struct core_cache_info){.file = v->file,
 				.version = value_version(v),
-				.attr = v->attr,
+				.attr = value_attr(v),
 				.data = data,
 				.size = core_data_size(data)};
 		}

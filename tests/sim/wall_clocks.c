@@ -127,7 +127,7 @@ bool wall_clocks_are_well(struct sim *s, char *why, size_t size)
 {
 	const struct value *v = state_values(node_state(cluster_leader(s)->node));
 
-	while (v != NULL && (v->attr.ttl_ms == 0 || v->dir == NULL)) {
+	while (v != NULL && (value_ttl_ms(v) == 0 || v->dir == NULL)) {
 		v = v->next;
 	}
 	if (v != NULL) {

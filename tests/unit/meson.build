@@ -52,6 +52,7 @@ unit_tests = [
   ['state/token', 'core'],
   ['state/value', 'core'],
   ['state/value_history', 'core', [], ['../mount/cache/value_history.c']],
+  ['state/value_index', 'core'],
   ['state/value_links', 'core'],
   ['state/value_snapshot', 'core'],
   ['state/value_stored', 'core'],

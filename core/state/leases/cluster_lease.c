@@ -158,8 +158,8 @@ static bool is_unused(const struct state *s, const struct cluster_lease *l)
 	if (!l->only_locks || l->session.n_claims > 0) {
 		return false;
 	}
-	while (v != NULL && v->attr.maker.session != l->session.id) {
-		v = v->maker_next;
+	while (v != NULL && v->rare->maker.session != l->session.id) {
+		v = v->rare->maker_next;
 	}
 	return v == NULL;
 }

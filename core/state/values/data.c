@@ -9,9 +9,9 @@
 
 #define PIECE ((size_t)CORE_DATA_PIECE)
 
-static size_t pieces_of(uint64_t size)
+static uint32_t pieces_of(uint64_t size)
 {
-	return (size_t)((size + PIECE - 1) / PIECE);
+	return (uint32_t)((size + PIECE - 1) / PIECE);
 }
 
 static size_t len_at(uint64_t size, size_t i)
@@ -61,6 +61,8 @@ struct core_data *core_data_new(void)
 	struct core_data *d = xcalloc(1, sizeof *d);
 
 	d->refs = 1;
+	d->cap = 1;
+	d->pieces = &d->only;
 	return d;
 }
 
@@ -81,7 +83,9 @@ void core_data_unref(struct core_data *d)
 	for (size_t i = 0; i < d->n; i++) {
 		piece_unref(d->pieces[i]);
 	}
-	free(d->pieces);
+	if (d->pieces != &d->only) {
+		free(d->pieces);
+	}
 	free(d);
 }
 
@@ -150,6 +154,21 @@ bool core_data_same(const struct core_data *a, const struct core_data *b, uint64
 
 /* --- changing ------------------------------------------------------------------------------- */
 
+/* Make room for `n` pieces. */
+static void reserve(struct core_data *d, uint32_t n)
+{
+	if (n <= d->cap) {
+		return;
+	}
+	d->cap = MAX(n, 2 * d->cap);
+	if (d->pieces == &d->only) {
+		d->pieces = xmalloc(d->cap * sizeof(struct data_piece *));
+		d->pieces[0] = TAKE(d->only);
+	} else {
+		d->pieces = xrealloc(d->pieces, d->cap * sizeof(struct data_piece *));
+	}
+}
+
 /* Make *d a struct with one reference, by a copy if needed. Its pieces may still be shared. */
 static struct core_data *own(struct core_data **d)
 {
@@ -161,9 +180,9 @@ static struct core_data *own(struct core_data **d)
 	}
 	new = core_data_new();
 	new->size = old->size;
-	new->n = new->cap = old->n;
+	new->n = old->n;
 	new->n_away = old->n_away;
-	new->pieces = xcalloc(old->n, sizeof(struct data_piece *));
+	reserve(new, old->n);
 	for (size_t i = 0; i < old->n; i++) {
 		new->pieces[i] = old->pieces[i];
 		if (new->pieces[i] != NULL) {
@@ -178,7 +197,7 @@ static struct core_data *own(struct core_data **d)
 /* Room doubles up to a whole piece: most values are small, and large ones grow at their end. */
 static size_t room_for(size_t len)
 {
-	size_t room = 64; /* arbitrary; with the header, a size that malloc does not round up */
+	size_t room = 16; /* with the header, the smallest block of malloc */
 
 	while (room < len) {
 		room *= 2;
@@ -220,7 +239,7 @@ static void set_away(struct core_data *d, size_t i, const struct data_place *pla
 
 static void cut(struct core_data *d, uint64_t size)
 {
-	size_t n = pieces_of(size);
+	uint32_t n = pieces_of(size);
 	struct data_place place;
 
 	for (size_t i = n; i < d->n; i++) {
@@ -236,17 +255,14 @@ static void cut(struct core_data *d, uint64_t size)
 
 static void grow(struct core_data *d, uint64_t size)
 {
-	size_t n = pieces_of(size);
+	uint32_t n = pieces_of(size);
 	size_t last = d->n - 1;
 
 	if (d->n > 0 && d->pieces[last] != NULL && !is_away(d->pieces[last]) &&
 		len_at(size, last) > len_at(d->size, last)) {
 		(void)own_piece(d, last, len_at(d->size, last), len_at(size, last));
 	}
-	if (n > d->cap) {
-		d->cap = MAX(n, 2 * d->cap);
-		d->pieces = xrealloc(d->pieces, d->cap * sizeof(struct data_piece *));
-	}
+	reserve(d, n);
 	for (size_t i = d->n; i < n; i++) {
 		d->pieces[i] = NULL;
 	}

@@ -33,11 +33,12 @@ struct data_place {
 
 struct core_data {
 	uint32_t refs;
+	uint32_t n;
+	uint32_t cap;
+	uint32_t n_away;
 	uint64_t size;
-	size_t n;
-	size_t cap;
-	size_t n_away;
-	struct data_piece **pieces; /* owned; NULL: zeros */
+	struct data_piece **pieces; /* owned, unless it points to `only`; a NULL piece is zeros */
+	struct data_piece *only;    /* saves most values an allocation */
 };
 
 /* The first piece, at or after `from`, that the two do not share; d->n: none. Pieces that `base`

@@ -19,22 +19,28 @@
 
 static uint64_t end_ms(const struct value *v)
 {
-	return v->changed_unix_ms + MIN(v->attr.ttl_ms, UINT64_MAX - v->changed_unix_ms);
+	return v->changed_unix_ms + MIN(v->expiry->ttl_ms, UINT64_MAX - v->changed_unix_ms);
 }
 
 static void move(struct state *s, struct value *v, enum expiry_stage stage, uint64_t key)
 {
-	heap_remove(&s->expiry[v->expiry_stage], &v->expiry);
-	v->expiry_stage = stage;
-	heap_set(&s->expiry[stage], &v->expiry, key);
+	heap_remove(&s->expiry[v->expiry->stage], &v->expiry->node);
+	v->expiry->stage = stage;
+	heap_set(&s->expiry[stage], &v->expiry->node, key);
 }
 
-void value_plan_expiry(struct state *s, struct value *v)
+void value_set_ttl(struct state *s, struct value *v, uint64_t ttl_ms)
 {
-	if (v->attr.ttl_ms != 0) {
+	if (ttl_ms != 0) {
+		if (v->expiry == NULL) {
+			v->expiry = xcalloc(1, sizeof *v->expiry);
+			v->expiry->of = v;
+		}
+		v->expiry->ttl_ms = ttl_ms;
 		move(s, v, EXPIRY_ALIVE, end_ms(v));
-	} else {
-		heap_remove(&s->expiry[v->expiry_stage], &v->expiry);
+	} else if (v->expiry != NULL) {
+		heap_remove(&s->expiry[v->expiry->stage], &v->expiry->node);
+		free(TAKE(v->expiry));
 	}
 }
 
@@ -43,7 +49,9 @@ static struct value *first(const struct state *s, enum expiry_stage stage, uint6
 {
 	struct heap_node *node = s->expiry[stage];
 
-	return node != NULL && node->key <= until ? CONTAINER_OF(node, struct value, expiry) : NULL;
+	return node != NULL && node->key <= until
+		       ? CONTAINER_OF(node, struct value_expiry, node)->of
+		       : NULL;
 }
 
 void state_find_expired(struct state *s, struct expiry_time now)
@@ -52,11 +60,11 @@ void state_find_expired(struct state *s, struct expiry_time now)
 
 	for (unsigned i = 0; i < MOVES_MAX && (v = first(s, EXPIRY_OFFERED, now.own_ms)) != NULL;
 		i++) {
-		value_plan_expiry(s, v);
+		move(s, v, EXPIRY_ALIVE, end_ms(v));
 	}
 	for (unsigned i = 0; i < MOVES_MAX && (v = first(s, EXPIRY_ALIVE, now.steady_ms)) != NULL;
 		i++) {
-		move(s, v, EXPIRY_EXPIRED, v->attr.ttl_ms);
+		move(s, v, EXPIRY_EXPIRED, v->expiry->ttl_ms);
 	}
 }
 

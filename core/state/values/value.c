@@ -24,7 +24,7 @@ static struct core_cache_attr attr_of(const struct state *s, const Wire__ValueAt
 
 static void tell(const struct state *s, const struct value *name, bool gone)
 {
-	if (s->hooks.value_changed != NULL && name->hidden == 0) {
+	if (s->hooks.value_changed != NULL && name->rare->hidden == 0) {
 		s->hooks.value_changed(s->hooks.ctx, name, gone);
 	}
 }
@@ -48,8 +48,8 @@ static enum status dir_of(const struct state *s, uint64_t file, struct value **r
 /* Commands of older releases have no ctime, and lead to the same state as they do there. */
 static void advance_ctime(const struct state *s, struct value *v)
 {
-	if (v->attr.ctime_ns != 0) {
-		value_attr_changed(&v->attr, s->unix_ms);
+	if (v->ctime_ns != 0) {
+		value_advance_ctime(&v->ctime_ns, s->unix_ms);
 	}
 }
 
@@ -57,8 +57,8 @@ static void advance_ctime(const struct state *s, struct value *v)
 static void dir_changed(struct state *s, struct value *dir)
 {
 	value_touch(s, dir);
-	dir->same_ms = dir->attr.mtime_ns == s->unix_ms * 1000000 ? dir->same_ms + 1 : 0;
-	dir->attr.mtime_ns = s->unix_ms * 1000000;
+	dir->own_rare->same_ms = dir->mtime_ns == s->unix_ms * 1000000 ? dir->rare->same_ms + 1 : 0;
+	dir->mtime_ns = s->unix_ms * 1000000;
 	dir->changed = s->index;
 	advance_ctime(s, dir);
 }
@@ -145,7 +145,7 @@ static enum status link_value(struct state *s, const Wire__ValueLink *cmd, uint6
 	struct value *dir, *further;
 	enum status st = dir_of(s, cmd->dir, &dir);
 
-	if (st != ST_OK || v == NULL || v->names != 0) {
+	if (st != ST_OK || v == NULL || v->rare->names != 0) {
 		return st != ST_OK ? st : ST_NOT_FOUND;
 	}
 	if (v->directory || !value_name_is_valid(name_of(&cmd->name))) {
@@ -159,7 +159,7 @@ static enum status link_value(struct state *s, const Wire__ValueLink *cmd, uint6
 	}
 	dir_changed(s, dir);
 	named_anew(s, v);
-	value_attr_changed(&v->attr, s->unix_ms);
+	value_advance_ctime(&v->ctime_ns, s->unix_ms);
 	value_show(s, v);
 	further = value_new_further(s, s->index, v->file);
 	value_add_further(v, further);
@@ -176,16 +176,16 @@ static enum status removal_refusal(const struct value *v, bool directory)
 	if (v->directory != directory) {
 		return directory ? ST_NOT_DIR : ST_IS_DIR;
 	}
-	return v->n_children > 0 ? ST_NOT_EMPTY : ST_OK;
+	return v->rare->n_children > 0 ? ST_NOT_EMPTY : ST_OK;
 }
 
 static bool has_expired(const struct state *s, const struct value *v)
 {
-	if (v->attr.maker.session != 0 && state_maker_session(s, &v->attr.maker) == NULL) {
+	if (v->rare->maker.session != 0 && state_maker_session(s, &v->rare->maker) == NULL) {
 		return true;
 	}
-	return v->attr.ttl_ms != 0 && steady_ms(s) >= v->changed_unix_ms &&
-	       steady_ms(s) - v->changed_unix_ms >= v->attr.ttl_ms;
+	return value_ttl_ms(v) != 0 && steady_ms(s) >= v->changed_unix_ms &&
+	       steady_ms(s) - v->changed_unix_ms >= value_ttl_ms(v);
 }
 
 static enum status remove_value(struct state *s, const Wire__ValueRemove *cmd, uint64_t *ret_file)
@@ -199,7 +199,7 @@ static enum status remove_value(struct state *s, const Wire__ValueRemove *cmd, u
 	if (cmd->expired && !has_expired(s, v)) {
 		return ST_STALE;
 	}
-	*ret_file = v->names == 0 && v->further == NULL ? v->file : 0;
+	*ret_file = v->rare->names == 0 && v->rare->further == NULL ? v->file : 0;
 	dir_changed(s, v->dir);
 	name_changed(s, v);
 	tell(s, v, true);
@@ -283,7 +283,7 @@ static enum status rename_value(struct state *s, const Wire__ValueRename *cmd, u
 	tell(s, v, true);
 	value_unlink(s, v);
 	value_link(s, v, dir, name_of(&cmd->to), s->index);
-	if (v->names != 0) {
+	if (v->rare->names != 0) {
 		named_anew(s, value_behind(s, v)); /* else `place` raises the version */
 	}
 	tell(s, v, false);
@@ -295,6 +295,7 @@ static enum status set_attr(struct state *s, const Wire__ValueSetAttr *cmd)
 {
 	struct value *v = value_find(s, cmd->file);
 	const struct core_cache_attr to = attr_of(s, cmd->attr);
+	struct core_cache_attr attr;
 
 	if (v == NULL) {
 		return ST_NOT_FOUND;
@@ -303,9 +304,11 @@ static enum status set_attr(struct state *s, const Wire__ValueSetAttr *cmd)
 		return ST_NOT_DIR;
 	}
 	value_touch(s, v);
-	v->same_ms = (cmd->set & CORE_CACHE_SET_MTIME) != 0 ? 0 : v->same_ms;
-	core_cache_attr_set(&v->attr, cmd->set & ~(uint32_t)CORE_CACHE_SET_TTL, &to);
-	v->attr.ctime_ns = MAX(v->attr.ctime_ns, to.ctime_ns);
+	v->own_rare->same_ms = (cmd->set & CORE_CACHE_SET_MTIME) != 0 ? 0 : v->rare->same_ms;
+	attr = value_attr(v);
+	core_cache_attr_set(&attr, cmd->set, &to);
+	attr.ctime_ns = MAX(attr.ctime_ns, to.ctime_ns);
+	value_set_attr(s, v, attr);
 	advance_ctime(s, v);
 	v->changed = s->index;
 	announce(s, (struct value_change){.kind = CORE_CHANGE_ATTRIBUTES, .at = v});
@@ -333,7 +336,7 @@ static bool is_away(const struct core_data *d)
 static bool write_fits(
 	const struct value *v, const Wire__ValueWrite *cmd, const struct stored_thing *thing)
 {
-	bool in_pieces = thing->number != 0 || is_away(v->data) || is_away(v->draft);
+	bool in_pieces = thing->number != 0 || is_away(v->data) || is_away(v->rare->draft);
 
 	if (cmd->size > CORE_VALUE_MAX) {
 		return false;
@@ -374,9 +377,10 @@ static void write_bytes(struct core_data **d, const Wire__ValueWrite *cmd,
 static void take_data(
 	struct state *s, struct value *v, const Wire__ValueWrite *cmd, struct core_data *data)
 {
-	bool changed = v->version != cmd->version || (v->hidden != 0 && cmd->show);
-	const enum core_change_kind kind = v->hidden != 0 ? CORE_CHANGE_SHOWN : CORE_CHANGE_WRITTEN;
-	const struct core_cache_attr was = v->attr;
+	bool changed = v->version != cmd->version || (v->rare->hidden != 0 && cmd->show);
+	const enum core_change_kind kind =
+		v->rare->hidden != 0 ? CORE_CHANGE_SHOWN : CORE_CHANGE_WRITTEN;
+	const struct core_cache_attr was = value_attr(v);
 
 	value_set_data(s, v, data);
 	v->version = cmd->version;
@@ -390,13 +394,12 @@ static void take_data(
 	if (changed) {
 		tell(s, v, false);
 		announce(s, (struct value_change){.kind = kind, .at = v});
-		for (const struct value *name = v->further; name != NULL;
-			name = name->further_next) {
+		for (const struct value *name = v->rare->further; name != NULL;
+			name = name->rare->further_next) {
 			announce(s, (struct value_change){.kind = kind, .at = name});
 		}
 	}
-	if (!changed || was.mode != v->attr.mode || was.uid != v->attr.uid ||
-		was.gid != v->attr.gid) {
+	if (!changed || was.mode != v->mode || was.uid != v->uid || was.gid != v->gid) {
 		announce(s, (struct value_change){.kind = CORE_CHANGE_ATTRIBUTES, .at = v});
 	}
 }
@@ -410,7 +413,7 @@ static void write_whole(struct state *s, const struct session *of, struct value 
 	uint64_t bytes = 0;
 
 	value_touch(s, v);
-	if (v->draft_of == of->id) {
+	if (v->rare->draft_of == of->id) {
 		value_drop_draft(s, v); /* an unfinished write that this one replaces */
 	}
 	write_bytes(&data, cmd, thing, &bytes);
@@ -428,13 +431,13 @@ static void write_draft(struct state *s, const struct session *of, struct value 
 		value_begin_draft(s, v, of->id);
 	}
 	if (cmd->begin && cmd->upon == 0) {
-		core_data_unref(v->draft);
-		v->draft = core_data_new();
+		core_data_unref(v->rare->draft);
+		v->own_rare->draft = core_data_new();
 	}
-	write_bytes(&v->draft, cmd, thing, &bytes);
+	write_bytes(&v->own_rare->draft, cmd, thing, &bytes);
 	value_draft_grown(s, v, bytes);
 	if (cmd->end) {
-		take_data(s, v, cmd, core_data_ref(v->draft));
+		take_data(s, v, cmd, core_data_ref(v->rare->draft));
 		value_drop_draft(s, v);
 	}
 }
@@ -446,7 +449,7 @@ static enum status write_value(struct state *s, const struct session *of,
 {
 	struct value *v = value_find(s, cmd->file);
 
-	if (v == NULL || v->names != 0) {
+	if (v == NULL || v->rare->names != 0) {
 		return ST_NOT_FOUND;
 	}
 	if (v->directory) {
@@ -464,7 +467,7 @@ static enum status write_value(struct state *s, const struct session *of,
 		return ST_OK;
 	}
 	if (cmd->begin ? cmd->upon != 0 && cmd->upon != v->revision
-		       : v->draft == NULL || v->draft_of != of->id) {
+		       : v->rare->draft == NULL || v->rare->draft_of != of->id) {
 		return ST_STALE;
 	}
 	write_draft(s, of, v, cmd, thing);
@@ -514,12 +517,12 @@ void values_drop_session(struct state *s, const struct session *of)
 
 	s->value_session = of->id;
 	for (v = s->loose; v != NULL; v = next) {
-		next = v->loose_next;
-		if (v->draft != NULL && v->draft_of == of->id) {
+		next = v->rare->loose_next;
+		if (v->rare->draft != NULL && v->rare->draft_of == of->id) {
 			value_touch(s, v);
 			value_drop_draft(s, v);
 		}
-		if (v->hidden == of->id) {
+		if (v->rare->hidden == of->id) {
 			dir_changed(s, v->dir);
 			announce(s, (struct value_change){.kind = CORE_CHANGE_REMOVED, .at = v});
 			value_remove(s, v);

@@ -30,6 +30,7 @@
  *   - hidden values and drafts belong to a live session, and are on the state's list `loose`;
  *   - a further name belongs to a value that is no directory, is on that value's list, and has no
  *     bytes;
+ *   - a value has a struct value_rare of its own only while it needs one;
  *   - value_bytes is the sum over all values, and a directory's tally that over its subtree.
  */
 #ifndef COORDFS_STATE_VALUES_VALUE_H
@@ -40,15 +41,15 @@
 #include <stdint.h>
 #include <string.h>
 
-#include <uthash.h>
-
 #include "include/coordfs/cache_changes.h"
 #include "include/coordfs/heap.h"
 #include "include/coordfs/util.h"
 #include "core/state/tally.h"
+#include "core/state/values/value_index.h"
 #include "core/wire.pb-c.h"
 
-/* Overhead of a value that counts against the quota of the store. */
+/* Overhead of a value that counts against the quota of the store. All releases must agree on it, so
+ * it does not follow the size of the structs. */
 #define VALUE_OVERHEAD 256u
 /* A value may grow to this size at any quota. The record of a periodic job fits. */
 #define VALUE_SMALL 512u
@@ -63,50 +64,85 @@ enum expiry_stage {
 	EXPIRY_STAGES,
 };
 
-struct value {
-	uint64_t file;
-	struct value *dir; /* borrowed; NULL: the root */
-	uint64_t place; /* index of the entry that put the value there; listings have this order */
-	bool directory;
-	bool symlink;
+struct value_expiry {
+	struct value *of; /* borrowed */
+	uint64_t ttl_ms;
+	enum expiry_stage stage; /* not part of the state */
+	struct heap_node node;   /* in state->expiry[stage] */
+};
+
+/* What most values do not have. value_needs_rare() must know each use. */
+struct value_rare {
+	uint64_t hidden;         /* its creator's session until it is written to; else 0 */
+	struct core_data *draft; /* owned; NULL: none */
+	uint64_t draft_of;       /* a session */
+	uint64_t draft_bytes;    /* bytes written to the draft so far */
+	struct value *loose_prev, *loose_next; /* state->loose: hidden, or with a draft */
+
+	struct core_maker maker;
+	struct value *maker_prev, *maker_next; /* state->ephemeral */
+	struct core_last_run run;
+	struct value *run_prev, *run_next; /* state->records */
+
+	uint64_t names;        /* not 0: this is only a further name of that value */
+	struct value *further; /* utlist by further_prev/further_next: oldest first */
+	struct value *further_prev, *further_next;
 	uint32_t n_further; /* number of further names */
-	uint64_t names;     /* not 0: this is only a further name of that value */
-	struct core_cache_attr attr;
+
 	/* Of a directory: how often its names have changed again in the millisecond of its mtime.
 	 * Shown as microseconds, so that each change gives another time. Not part of the state. */
 	uint32_t same_ms;
-	enum expiry_stage expiry_stage; /* not part of the state */
-	uint64_t version;               /* grows with each change of its bytes */
-	uint64_t revision;              /* grows with each change of a value, attributes included */
-	uint64_t written;         /* index of the entry that wrote the value, or of a later one */
-	uint64_t changed;         /* as in struct core_stored. Not part of the state */
-	uint64_t changed_unix_ms; /* a steady time: see struct log_time */
-	uint64_t hidden;          /* its creator's session until it is written to; else 0 */
-	struct core_data *data;   /* owned; NULL of a directory and of a further name */
-	/* private to state/ from here on, up to the name */
-	struct share *share;           /* that the value or further name counts for */
-	struct core_data *draft;       /* owned; NULL: none */
-	uint64_t draft_of;             /* a session */
-	uint64_t draft_bytes;          /* bytes written to the draft so far */
-	uint32_t snap_mark, thin_mark; /* as in struct lock */
-	struct value *children;        /* utlist by place */
+	struct value *children; /* utlist by place */
 	size_t n_children;
-	struct tally tally; /* dir->child_names: its part of value_bytes, with all below it */
 	struct tally *child_names; /* the children once more */
 	struct value *listed;      /* borrowed: the child that a listing returned last, or NULL */
-	struct value *dir_prev, *dir_next; /* dir->children */
-	struct value *further;             /* utlist by further_prev/further_next: oldest first */
-	struct value *further_prev, *further_next;
-	struct value *prev, *next;             /* all, by file */
-	struct value *loose_prev, *loose_next; /* state->loose: hidden, or with a draft */
-	struct heap_node expiry; /* in state->expiry[expiry_stage], with a time to live */
-	struct value *maker_prev, *maker_next; /* state->ephemeral */
-	struct value *run_prev, *run_next;     /* state->records */
-	UT_hash_handle hh;                     /* by file */
-	UT_hash_handle hh_name;                /* by directory and name */
-	size_t key_len;
-	uint8_t *key; /* owned: the directory's number, 8 bytes, and the name */
 };
+
+/* Every machine has one for every name. What a listing reads comes first, in 64 bytes. */
+struct value {
+	struct value *dir_next; /* dir->rare->children, with `dir_prev` */
+	uint64_t file;
+	uint64_t place; /* index of the entry that put the value there; listings have this order */
+	uint64_t version; /* grows with each change of its bytes */
+	union {
+		const struct value_rare *rare; /* never NULL: most values share one of zeros */
+		struct value_rare *own_rare;   /* owned; only after value_own_rare() */
+	};
+	uint8_t *key; /* owned: the directory's number, 8 bytes, and the name */
+	uint16_t key_len;
+	bool directory;
+	bool symlink;
+
+	/* As in struct core_cache_attr. value_attr() returns all attributes. */
+	uint32_t mode, uid, gid;
+	uint64_t mtime_ns, atime_ns, ctime_ns, generation;
+
+	struct value *dir;         /* borrowed; NULL: the root */
+	uint64_t revision;         /* grows with each change of a value, attributes included */
+	uint64_t written;          /* index of the entry that wrote the value, or of a later one */
+	uint64_t changed;          /* as in struct core_stored. Not part of the state */
+	uint64_t changed_unix_ms;  /* a steady time: see struct log_time */
+	struct core_data *data;    /* owned; NULL of a directory and of a further name */
+	struct value *prev, *next; /* all, by file */
+
+	/* private to state/ from here on */
+	struct value_expiry *expiry;   /* owned; NULL: it has no time to live */
+	struct share *share;           /* that the value or further name counts for */
+	uint32_t snap_mark, thin_mark; /* as in struct lock */
+	struct tally tally; /* in `child_names`: its part of value_bytes, with all below it */
+	struct value *dir_prev;
+	struct value *bucket_next[VALUE_INDEX_KINDS];
+};
+
+_Static_assert(sizeof(struct value) <= 248, "use struct value_rare, or correct the manual's sizes");
+
+struct core_cache_attr value_attr(const struct value *v);
+
+/* 0: it has no time to live. */
+static inline uint64_t value_ttl_ms(const struct value *v)
+{
+	return v->expiry != NULL ? v->expiry->ttl_ms : 0;
+}
 
 /* As struct core_change. */
 struct value_change {
@@ -158,10 +194,10 @@ static inline bool value_has_records(const struct value *dir)
 	       value_name_is_of_records(value_name(dir));
 }
 
-/* Advance ctime. Each change gets a later one, also within a millisecond. */
-static inline void value_attr_changed(struct core_cache_attr *attr, uint64_t unix_ms)
+/* Each change gets a later ctime, also within a millisecond. */
+static inline void value_advance_ctime(uint64_t *ctime_ns, uint64_t unix_ms)
 {
-	attr->ctime_ns = MAX(attr->ctime_ns + 1, unix_ms * 1000000);
+	*ctime_ns = MAX(*ctime_ns + 1, unix_ms * 1000000);
 }
 
 /* `to` borrows the name of the maker. */

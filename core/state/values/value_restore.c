@@ -52,9 +52,9 @@ static void restore_data(struct state *s, struct value *v, const Wire__SnapValue
 	}
 	if (w->draft != 0) {
 		value_begin_draft(s, v, w->draft);
-		core_data_unref(v->draft);
-		v->draft = core_data_new();
-		rc = core_data_resize(&v->draft, w->draft_size);
+		core_data_unref(v->rare->draft);
+		v->own_rare->draft = core_data_new();
+		rc = core_data_resize(&v->own_rare->draft, w->draft_size);
 		ASSERT(rc == 0);
 		value_draft_grown(s, v, w->draft_bytes);
 	}
@@ -78,12 +78,12 @@ int value_restore(struct state *s, const Wire__SnapValue *w)
 	v->version = w->version;
 	v->revision = w->revision;
 	v->written = s->index;
-	v->changed = w->changed != 0 || v->attr.mtime_ns == 0 ? w->changed : s->index;
+	v->changed = w->changed != 0 || v->mtime_ns == 0 ? w->changed : s->index;
 	if (w->dir != 0) {
 		v->place = w->place;
 		v->key = xmalloc(VALUE_KEY_DIR_BYTES + w->name.len);
-		v->key_len =
-			value_key(w->dir, (struct core_name){w->name.data, w->name.len}, v->key);
+		v->key_len = (uint16_t)value_key(
+			w->dir, (struct core_name){w->name.data, w->name.len}, v->key);
 	}
 	if (v->data != NULL) {
 		restore_data(s, v, w);
@@ -110,10 +110,10 @@ int value_restore_bytes(struct state *s, const Wire__SnapValueBytes *w)
 	uint64_t len = w->stored != 0 ? w->stored : w->data.len;
 	struct core_data **d;
 
-	if (v == NULL) {
+	if (v == NULL || (w->draft && v->rare->draft == NULL)) {
 		return -EBADMSG;
 	}
-	d = w->draft ? &v->draft : &v->data;
+	d = w->draft ? &v->own_rare->draft : &v->data;
 	if (*d == NULL || len == 0 || w->offset > core_data_size(*d) ||
 		len > core_data_size(*d) - w->offset) {
 		return -EBADMSG;
@@ -150,14 +150,14 @@ static bool link_up(struct state *s, struct value *v)
 		file |= (uint64_t)v->key[i] << (8 * i);
 	}
 	dir = value_find(s, file);
-	other = TABLE_FIND_BYTES(hh_name, s->values_by_name, v->key, v->key_len);
+	other = value_child(s, file, value_name(v));
 	if (dir == NULL || !dir->directory || other != NULL) {
 		return false;
 	}
 	v->dir = dir;
-	HASH_ADD_KEYPTR(hh_name, s->values_by_name, v->key, v->key_len, v);
-	DL_APPEND2(dir->children, v, dir_prev, dir_next);
-	dir->n_children++;
+	value_index_add(&s->values_by_name, v);
+	DL_APPEND2(dir->own_rare->children, v, dir_prev, dir_next);
+	dir->own_rare->n_children++;
 	return true;
 }
 
@@ -165,9 +165,9 @@ static bool link_up(struct state *s, struct value *v)
  * first. */
 static bool link_further(struct state *s, struct value *name)
 {
-	struct value *of = value_find(s, name->names);
+	struct value *of = value_find(s, name->rare->names);
 
-	if (of == NULL || of->data == NULL || of->hidden != 0) {
+	if (of == NULL || of->data == NULL || of->rare->hidden != 0) {
 		return false;
 	}
 	value_add_further(of, name);
@@ -182,8 +182,8 @@ static size_t tally_tree(struct value *root)
 	size_t n = 1;
 
 	for (;;) {
-		if (v->children != NULL) {
-			v = v->children;
+		if (v->rare->children != NULL) {
+			v = v->rare->children;
 		} else {
 			while (v != root && v->dir_next == NULL) {
 				value_tally_restored(v);
@@ -210,13 +210,16 @@ bool value_restore_tree(struct state *s)
 		}
 	}
 	DL_FOREACH (s->values, v) {
-		if (v->names != 0 && !link_further(s, v)) {
+		if (v->rare->names != 0 && !link_further(s, v)) {
 			return false;
 		}
 	}
 	DL_FOREACH (s->values, v) {
-		DL_SORT2(v->children, by_place, dir_prev, dir_next);
-		for (const struct value *c = v->children; c != NULL; c = c->dir_next) {
+		if (!v->directory) {
+			continue;
+		}
+		DL_SORT2(v->own_rare->children, by_place, dir_prev, dir_next);
+		for (const struct value *c = v->rare->children; c != NULL; c = c->dir_next) {
 			if (c->dir_next != NULL && c->place >= c->dir_next->place) {
 				return false;
 			}

@@ -111,7 +111,7 @@ void value_freeze(struct state_snapshot *snap, struct value *v)
 	struct core_name name = v->dir != NULL ? value_name(v) : (struct core_name){"", 0};
 
 	wire__snap_value__init(&f->record);
-	f->was = v->attr;
+	f->was = value_attr(v);
 	value_attr_to_wire(&f->was, &f->attr);
 	memcpy(f->name, name.bytes, name.len);
 	f->record.share = memcpy(f->share, v->share->name, sizeof f->share);
@@ -121,22 +121,22 @@ void value_freeze(struct state_snapshot *snap, struct value *v)
 	f->record.place = v->place;
 	f->record.directory = v->directory;
 	f->record.symlink = v->symlink;
-	f->record.names = v->names;
+	f->record.names = v->rare->names;
 	f->record.attr = &f->attr;
 	f->record.version = v->version;
 	f->record.revision = v->revision;
 	f->record.changed_unix_ms = v->changed_unix_ms;
 	f->record.changed = knows_changed(snap->state) ? v->changed : 0;
-	f->record.hidden = v->hidden;
+	f->record.hidden = v->rare->hidden;
 	if (v->data != NULL) {
 		f->data = snap->thin && !v->symlink ? NULL : core_data_ref(v->data);
 		f->record.size = core_data_size(v->data);
 	}
-	if (v->draft != NULL && !snap->thin) {
-		f->draft = core_data_ref(v->draft);
-		f->record.draft = v->draft_of;
-		f->record.draft_size = core_data_size(v->draft);
-		f->record.draft_bytes = v->draft_bytes;
+	if (v->rare->draft != NULL && !snap->thin) {
+		f->draft = core_data_ref(v->rare->draft);
+		f->record.draft = v->rare->draft_of;
+		f->record.draft_size = core_data_size(v->rare->draft);
+		f->record.draft_bytes = v->rare->draft_bytes;
 	}
 	SNAP_DONE(snap, v);
 	DL_APPEND(snap->frozen, f);

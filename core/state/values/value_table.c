@@ -24,19 +24,29 @@ bool value_name_is_valid(struct core_name name)
 
 struct value *value_find(const struct state *s, uint64_t file)
 {
-	return TABLE_FIND(s->values_by_file, file);
+	struct value *v = value_index_first(&s->values_by_file, XXH3_64bits(&file, sizeof file));
+
+	while (v != NULL && v->file != file) {
+		v = v->bucket_next[VALUES_BY_FILE];
+	}
+	return v;
 }
 
 struct value *value_child(const struct state *s, uint64_t dir, struct core_name name)
 {
 	uint8_t key[VALUE_KEY_BYTES_MAX];
+	struct value *v;
 	size_t len;
 
 	if (name.len == 0 || name.len > CORE_NAME_MAX) {
 		return NULL;
 	}
 	len = value_key(dir, name, key);
-	return TABLE_FIND_BYTES(hh_name, s->values_by_name, key, len);
+	v = value_index_first(&s->values_by_name, XXH3_64bits(key, len));
+	while (v != NULL && (v->key_len != len || memcmp(v->key, key, len) != 0)) {
+		v = v->bucket_next[VALUES_BY_NAME];
+	}
+	return v;
 }
 
 /* --- bytes ---------------------------------------------------------------------------------- */
@@ -63,19 +73,19 @@ static void charge(struct state *s, struct value *v, int64_t bytes)
 
 static void enter_tally(struct value *v)
 {
-	tally_insert(&v->dir->child_names, &v->tally, name_in_tally);
+	tally_insert(&v->dir->own_rare->child_names, &v->tally, name_in_tally);
 	add_upwards(v->dir, (int64_t)v->tally.own);
 }
 
 static void leave_tally(struct value *v)
 {
-	tally_remove(&v->dir->child_names, &v->tally);
+	tally_remove(&v->dir->own_rare->child_names, &v->tally);
 	add_upwards(v->dir, -(int64_t)v->tally.own);
 }
 
 void value_tally_restored(struct value *v)
 {
-	tally_insert(&v->dir->child_names, &v->tally, name_in_tally);
+	tally_insert(&v->dir->own_rare->child_names, &v->tally, name_in_tally);
 	tally_add(&v->dir->tally, (int64_t)v->tally.own);
 }
 
@@ -90,7 +100,7 @@ uint64_t value_bytes_under(const struct state *s, struct core_name prefix)
 		dir = value_child(s, dir->file, (struct core_name){prefix.bytes, len});
 		prefix = (struct core_name){slash + 1, prefix.len - len - 1};
 	}
-	return dir != NULL ? tally_under(dir->child_names, prefix, name_in_tally) : 0;
+	return dir != NULL ? tally_under(dir->rare->child_names, prefix, name_in_tally) : 0;
 }
 
 /* --- new values ----------------------------------------------------------------------------- */
@@ -101,10 +111,15 @@ struct value *value_new(struct state *s, uint64_t file, bool directory)
 
 	v->file = file;
 	v->directory = directory;
-	v->data = directory ? NULL : core_data_new();
+	v->rare = &value_no_rare;
+	if (directory) {
+		value_own_rare(v);
+	} else {
+		v->data = core_data_new();
+	}
 	v->snap_mark = s->snap_mark; /* not part of a snapshot in progress */
 	v->thin_mark = s->thin_mark;
-	HASH_ADD(hh, s->values_by_file, file, sizeof v->file, v);
+	value_index_add(&s->values_by_file, v);
 	DL_APPEND(s->values, v);
 	s->n_values++;
 	v->share = share_charge(s, SHARE_NAMES);
@@ -114,13 +129,14 @@ struct value *value_new(struct state *s, uint64_t file, bool directory)
 
 struct value *value_behind(const struct state *s, struct value *v)
 {
-	return v != NULL && v->names != 0 ? value_find(s, v->names) : v;
+	return v != NULL && v->rare->names != 0 ? value_find(s, v->rare->names) : v;
 }
 
 void value_add_further(struct value *v, struct value *name)
 {
-	DL_APPEND2(v->further, name, further_prev, further_next);
-	v->n_further++;
+	value_own_rare(v);
+	DL_APPEND2(v->own_rare->further, name, own_rare->further_prev, own_rare->further_next);
+	v->own_rare->n_further++;
 }
 
 struct value *value_new_further(struct state *s, uint64_t number, uint64_t of)
@@ -128,7 +144,7 @@ struct value *value_new_further(struct state *s, uint64_t number, uint64_t of)
 	struct value *v = value_new(s, number, true); /* `true`: without bytes */
 
 	v->directory = false;
-	v->names = of;
+	v->own_rare->names = of;
 	return v;
 }
 
@@ -138,12 +154,12 @@ void value_link(
 	struct state *s, struct value *v, struct value *dir, struct core_name name, uint64_t place)
 {
 	v->key = xmalloc(VALUE_KEY_DIR_BYTES + name.len);
-	v->key_len = value_key(dir->file, name, v->key);
+	v->key_len = (uint16_t)value_key(dir->file, name, v->key);
 	v->dir = dir;
 	v->place = place;
-	HASH_ADD_KEYPTR(hh_name, s->values_by_name, v->key, v->key_len, v);
-	DL_APPEND2(dir->children, v, dir_prev, dir_next);
-	dir->n_children++;
+	value_index_add(&s->values_by_name, v);
+	DL_APPEND2(dir->own_rare->children, v, dir_prev, dir_next);
+	dir->own_rare->n_children++;
 	enter_tally(v);
 }
 
@@ -151,12 +167,12 @@ void value_unlink(struct state *s, struct value *v)
 {
 	struct value *dir = v->dir;
 
-	HASH_DELETE(hh_name, s->values_by_name, v);
-	if (dir->listed == v) { /* the listing goes on after the previous name */
-		dir->listed = v == dir->children ? NULL : v->dir_prev;
+	value_index_remove(&s->values_by_name, v);
+	if (dir->rare->listed == v) { /* the listing goes on after the previous name */
+		dir->own_rare->listed = v == dir->rare->children ? NULL : v->dir_prev;
 	}
-	DL_DELETE2(dir->children, v, dir_prev, dir_next);
-	dir->n_children--;
+	DL_DELETE2(dir->own_rare->children, v, dir_prev, dir_next);
+	dir->own_rare->n_children--;
 	leave_tally(v);
 	v->dir = NULL;
 	free(v->key);
@@ -168,8 +184,8 @@ static void swap_keys(struct state *s, struct value *a, struct value *b)
 {
 	const struct value was = *a;
 
-	HASH_DELETE(hh_name, s->values_by_name, a);
-	HASH_DELETE(hh_name, s->values_by_name, b);
+	value_index_remove(&s->values_by_name, a);
+	value_index_remove(&s->values_by_name, b);
 	a->dir = b->dir;
 	a->place = b->place;
 	a->key = b->key;
@@ -178,8 +194,8 @@ static void swap_keys(struct state *s, struct value *a, struct value *b)
 	b->place = was.place;
 	b->key = was.key;
 	b->key_len = was.key_len;
-	HASH_ADD_KEYPTR(hh_name, s->values_by_name, a->key, a->key_len, a);
-	HASH_ADD_KEYPTR(hh_name, s->values_by_name, b->key, b->key_len, b);
+	value_index_add(&s->values_by_name, a);
+	value_index_add(&s->values_by_name, b);
 }
 
 void value_swap(struct state *s, struct value *a, struct value *b)
@@ -188,10 +204,11 @@ void value_swap(struct state *s, struct value *a, struct value *b)
 	struct value *dir_b = b->dir;
 	struct value hole = {0};
 
-	dir_a->listed = dir_b->listed = NULL; /* listings search for their place again */
-	DL_REPLACE_ELEM2(dir_a->children, a, &hole, dir_prev, dir_next);
-	DL_REPLACE_ELEM2(dir_b->children, b, a, dir_prev, dir_next);
-	DL_REPLACE_ELEM2(dir_a->children, &hole, b, dir_prev, dir_next);
+	/* Listings search for their place again. */
+	dir_a->own_rare->listed = dir_b->own_rare->listed = NULL;
+	DL_REPLACE_ELEM2(dir_a->own_rare->children, a, &hole, dir_prev, dir_next);
+	DL_REPLACE_ELEM2(dir_b->own_rare->children, b, a, dir_prev, dir_next);
+	DL_REPLACE_ELEM2(dir_a->own_rare->children, &hole, b, dir_prev, dir_next);
 	leave_tally(a);
 	leave_tally(b);
 	swap_keys(s, a, b);
@@ -202,21 +219,19 @@ void value_swap(struct state *s, struct value *a, struct value *b)
 const struct value *state_value_after(
 	const struct state *s, const struct value *dir, uint64_t place)
 {
-	/* The position of a listing is not part of the state. */
-	struct value *mutable = (struct value *)(uintptr_t)dir;
-	struct value *v = dir->listed;
+	struct value *v = dir->rare->listed;
 
 	if (v == NULL || v->place != place) {
 		struct value *created = value_find(s, place); /* its number is that of the entry */
 
 		v = created != NULL && created->dir == dir && created->place == place ? created : v;
 	}
-	v = v != NULL && v->place <= place ? v : dir->children;
+	v = v != NULL && v->place <= place ? v : dir->rare->children;
 	while (v != NULL && v->place <= place) {
 		v = v->dir_next;
 	}
 	if (v != NULL) {
-		mutable->listed = v;
+		dir->own_rare->listed = v; /* not part of the state */
 	}
 	return v;
 }
@@ -247,7 +262,7 @@ static void leave_data(const struct state *s, const struct value *v, struct core
 
 	for (size_t i = 0; was->n_away > 0 && i < was->n; i++) {
 		if (data_piece_is_away(was, i, &place) && !has_piece(v->data, i, &place.stored) &&
-			!has_piece(v->draft, i, &place.stored)) {
+			!has_piece(v->rare->draft, i, &place.stored)) {
 			value_stored_told(s, &place.stored, event);
 		}
 	}
@@ -274,25 +289,54 @@ void core_cache_attr_set(
 	attr->atime_ns = set & CORE_CACHE_SET_ATIME ? to->atime_ns : attr->atime_ns;
 }
 
+struct core_cache_attr value_attr(const struct value *v)
+{
+	return (struct core_cache_attr){.mode = v->mode,
+		.uid = v->uid,
+		.gid = v->gid,
+		.mtime_ns = v->mtime_ns,
+		.ttl_ms = value_ttl_ms(v),
+		.atime_ns = v->atime_ns,
+		.ctime_ns = v->ctime_ns,
+		.generation = v->generation,
+		.run = v->rare->run,
+		.maker = v->rare->maker};
+}
+
+static void set_rare_attr(struct state *s, struct value *v, struct core_cache_attr attr)
+{
+	value_own_rare(v);
+	if (v->rare->maker.session != 0 && attr.maker.session == 0) {
+		DL_DELETE2(s->ephemeral, v, own_rare->maker_prev, own_rare->maker_next);
+	} else if (v->rare->maker.session == 0 && attr.maker.session != 0) {
+		DL_APPEND2(s->ephemeral, v, own_rare->maker_prev, own_rare->maker_next);
+	}
+	if (v->rare->run.result != CORE_RUN_NONE && attr.run.result == CORE_RUN_NONE) {
+		DL_DELETE2(s->records, v, own_rare->run_prev, own_rare->run_next);
+	} else if (v->rare->run.result == CORE_RUN_NONE && attr.run.result != CORE_RUN_NONE) {
+		DL_APPEND2(s->records, v, own_rare->run_prev, own_rare->run_next);
+	}
+	v->own_rare->maker = attr.maker;
+	v->own_rare->run = attr.run;
+	value_trim_rare(v);
+}
+
 void value_set_attr(struct state *s, struct value *v, struct core_cache_attr attr)
 {
+	v->mode = attr.mode;
+	v->uid = attr.uid;
+	v->gid = attr.gid;
+	v->mtime_ns = attr.mtime_ns;
+	v->atime_ns = attr.atime_ns;
+	v->ctime_ns = attr.ctime_ns;
+	v->generation = attr.generation;
 	if (v->directory) {
-		attr.ttl_ms = 0;
-		attr.run = (struct core_last_run){0};
-		attr.maker = (struct core_maker){0};
+		return;
 	}
-	if (v->attr.maker.session != 0 && attr.maker.session == 0) {
-		DL_DELETE2(s->ephemeral, v, maker_prev, maker_next);
-	} else if (v->attr.maker.session == 0 && attr.maker.session != 0) {
-		DL_APPEND2(s->ephemeral, v, maker_prev, maker_next);
+	if (v->rare != &value_no_rare || value_attr_is_rare(&attr.run, &attr.maker)) {
+		set_rare_attr(s, v, attr);
 	}
-	if (v->attr.run.result != CORE_RUN_NONE && attr.run.result == CORE_RUN_NONE) {
-		DL_DELETE2(s->records, v, run_prev, run_next);
-	} else if (v->attr.run.result == CORE_RUN_NONE && attr.run.result != CORE_RUN_NONE) {
-		DL_APPEND2(s->records, v, run_prev, run_next);
-	}
-	v->attr = attr;
-	value_plan_expiry(s, v);
+	value_set_ttl(s, v, attr.ttl_ms);
 }
 
 const struct value *state_values_with_runs(const struct state *s)
@@ -327,33 +371,35 @@ void state_drop_ephemeral(struct state *s)
 
 static bool is_loose(const struct value *v)
 {
-	return v->hidden != 0 || v->draft != NULL;
+	return v->rare->hidden != 0 || v->rare->draft != NULL;
 }
 
 static void loosen(struct state *s, struct value *v)
 {
 	if (!is_loose(v)) {
-		DL_APPEND2(s->loose, v, loose_prev, loose_next);
+		value_own_rare(v);
+		DL_APPEND2(s->loose, v, own_rare->loose_prev, own_rare->loose_next);
 	}
 }
 
 static void fasten(struct state *s, struct value *v)
 {
 	if (!is_loose(v)) {
-		DL_DELETE2(s->loose, v, loose_prev, loose_next);
+		DL_DELETE2(s->loose, v, own_rare->loose_prev, own_rare->loose_next);
+		value_trim_rare(v);
 	}
 }
 
 void value_hide(struct state *s, struct value *v, uint64_t session)
 {
 	loosen(s, v);
-	v->hidden = session;
+	v->own_rare->hidden = session;
 }
 
 void value_show(struct state *s, struct value *v)
 {
-	if (v->hidden != 0) {
-		v->hidden = 0;
+	if (v->rare->hidden != 0) {
+		v->own_rare->hidden = 0;
 		fasten(s, v);
 	}
 }
@@ -361,23 +407,23 @@ void value_show(struct state *s, struct value *v)
 void value_begin_draft(struct state *s, struct value *v, uint64_t session)
 {
 	loosen(s, v);
-	v->draft = core_data_ref(v->data);
-	v->draft_of = session;
+	v->own_rare->draft = core_data_ref(v->data);
+	v->own_rare->draft_of = session;
 }
 
 void value_draft_grown(struct state *s, struct value *v, uint64_t bytes)
 {
-	v->draft_bytes += bytes;
+	v->own_rare->draft_bytes += bytes;
 	charge(s, v, (int64_t)bytes);
 }
 
 void value_drop_draft(struct state *s, struct value *v)
 {
-	if (v->draft != NULL) {
-		leave_data(s, v, TAKE(v->draft), STORED_LEFT);
-		charge(s, v, -(int64_t)v->draft_bytes);
-		v->draft_of = 0;
-		v->draft_bytes = 0;
+	if (v->rare->draft != NULL) {
+		leave_data(s, v, TAKE(v->own_rare->draft), STORED_LEFT);
+		charge(s, v, -(int64_t)v->rare->draft_bytes);
+		v->own_rare->draft_of = 0;
+		v->own_rare->draft_bytes = 0;
 		fasten(s, v);
 	}
 }
@@ -387,15 +433,17 @@ void value_drop_draft(struct state *s, struct value *v)
 static void value_free(struct value *v)
 {
 	core_data_unref(v->data);
-	core_data_unref(v->draft);
+	core_data_unref(v->rare->draft);
+	value_free_rare(v);
+	free(v->expiry);
 	free(v->key);
 	free(v);
 }
 
 void value_remove(struct state *s, struct value *v)
 {
-	ASSERT(v->n_children == 0);
-	ASSERT(v->further == NULL);
+	ASSERT(v->rare->n_children == 0);
+	ASSERT(v->rare->further == NULL);
 	if (s->hooks.value_gone != NULL && v->data != NULL) {
 		s->hooks.value_gone(s->hooks.ctx, v);
 	}
@@ -414,7 +462,7 @@ void value_remove(struct state *s, struct value *v)
 	if (s->thin_snap != NULL && s->thin_snap->value == v) {
 		s->thin_snap->value = v->next;
 	}
-	HASH_DELETE(hh, s->values_by_file, v);
+	value_index_remove(&s->values_by_file, v);
 	DL_DELETE(s->values, v);
 	s->n_values--;
 	share_add(s, v->share, SHARE_NAMES, -1);
@@ -426,24 +474,26 @@ void value_remove_name(struct state *s, struct value *v)
 {
 	struct value *of = value_behind(s, v);
 
-	if (v->further != NULL) {
-		v = v->further;
+	if (v->rare->further != NULL) {
+		v = v->rare->further;
 		value_touch(s, of);
 		value_touch(s, v);
 		of->version = value_version(of);
 		value_swap(s, of, v);
 	}
 	if (v != of) {
-		DL_DELETE2(of->further, v, further_prev, further_next);
-		of->n_further--;
+		DL_DELETE2(
+			of->own_rare->further, v, own_rare->further_prev, own_rare->further_next);
+		of->own_rare->n_further--;
+		value_trim_rare(of);
 	}
 	value_remove(s, v);
 }
 
 bool value_table_free_some(struct state *s, size_t values)
 {
-	HASH_CLEAR(hh, s->values_by_file);
-	HASH_CLEAR(hh_name, s->values_by_name);
+	value_index_clear(&s->values_by_file);
+	value_index_clear(&s->values_by_name);
 	for (; s->values != NULL && values > 0; values--) {
 		struct value *v = s->values;
 
@@ -459,7 +509,7 @@ const struct value *state_value(const struct state *s, uint64_t file)
 {
 	const struct value *v = value_find(s, file);
 
-	return v != NULL && v->names == 0 ? v : NULL;
+	return v != NULL && v->rare->names == 0 ? v : NULL;
 }
 
 const struct value *state_name(const struct state *s, uint64_t dir, struct core_name name)
@@ -515,22 +565,18 @@ static size_t tell_stored(
 size_t state_value_stored(
 	const struct value *v, void (*tell)(void *arg, const struct stored *what), void *arg)
 {
-	return tell_stored(v->data, tell, arg) + tell_stored(v->draft, tell, arg);
+	return tell_stored(v->data, tell, arg) + tell_stored(v->rare->draft, tell, arg);
 }
 
 /* --- lines ---------------------------------------------------------------------------------- */
 
-/* A line is the hash of a name's key, and the table uses the low bits of the same hash. */
+/* A line is the hash of a name's key, and the index uses the same hash. */
 const struct value *state_name_of_line(const struct state *s, uint64_t line)
 {
-	const UT_hash_table *table =
-		s->values_by_name != NULL ? s->values_by_name->hh_name.tbl : NULL;
-	const UT_hash_handle *h =
-		table != NULL ? table->buckets[line & (table->num_buckets - 1)].hh_head : NULL;
+	const struct value *v = value_index_first(&s->values_by_name, line);
 
-	while (h != NULL &&
-		(h->hashv != (unsigned)line || XXH3_64bits(h->key, h->keylen) != line)) {
-		h = h->hh_next;
+	while (v != NULL && XXH3_64bits(v->key, v->key_len) != line) {
+		v = v->bucket_next[VALUES_BY_NAME];
 	}
-	return h != NULL ? ELMT_FROM_HH(table, h) : NULL;
+	return v;
 }

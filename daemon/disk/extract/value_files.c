@@ -68,7 +68,7 @@ static bool succeeded(struct extraction *x, const struct value *entry, int rc)
 
 static struct output_attr attr_of(const struct value *v)
 {
-	return (struct output_attr){v->attr.mode, v->attr.uid, v->attr.gid, v->attr.mtime_ns};
+	return (struct output_attr){v->mode, v->uid, v->gid, v->mtime_ns};
 }
 
 /* --- one value ------------------------------------------------------------------------------- */
@@ -95,8 +95,8 @@ static int write_file(struct extraction *x, int dir, const char *name, const str
 	for (uint64_t at = 0; at < core_data_size(v->data) && rc == 0; at += sizeof piece) {
 		rc = output_write(f, piece, core_data_read(v->data, at, piece, sizeof piece));
 	}
-	if (v->attr.ttl_ms != 0) {
-		set_ttl(x, f, v->attr.ttl_ms);
+	if (value_ttl_ms(v) != 0) {
+		set_ttl(x, f, value_ttl_ms(v));
 	}
 	return output_close(dir, name, f, rc);
 }
@@ -137,7 +137,7 @@ static void write_entry(struct extraction *x, int dir, const struct value *entry
 
 		x->note(path, "the value is in Redis");
 		x->totals.in_redis++;
-	} else if (v->n_further > 0) {
+	} else if (v->rare->n_further > 0) {
 		x->totals.values += succeeded(x, entry, link_value(x, dir, name.text, v));
 	} else {
 		x->totals.values += succeeded(x, entry, write_value(x, dir, name.text, v));
@@ -179,7 +179,7 @@ static void leave(struct extraction *x, struct walk *w)
 static void remove_numbers(const struct extraction *x)
 {
 	for (const struct value *v = state_values(x->state); v != NULL; v = v->next) {
-		if (v->n_further > 0) {
+		if (v->rare->n_further > 0) {
 			(void)unlinkat(x->top, number_of(v).text, 0); /* it may be missing */
 		}
 	}

@@ -98,7 +98,7 @@ static void a_silent_node_loses_it_in_time_and_makes_it_again_under_its_last_nam
 	pass(w, TTL_MS);
 	assert_value(w, "x", "here");
 	assert_value(w, "tmp", "-");
-	assert_int_equal(x_at(w, leader)->attr.mode, 0644);
+	assert_int_equal(x_at(w, leader)->mode, 0644);
 }
 
 static void isolate_all(struct world *w)

@@ -352,7 +352,7 @@ static unsigned assert_reads_are_true(struct world *w, uint64_t late, uint64_t l
 		if (st == ST_OK) {
 			assert_non_null(v);
 			assert_int_equal(info.file, v->file);
-			assert_int_equal(info.links, 1 + v->n_further);
+			assert_int_equal(info.links, 1 + v->rare->n_further);
 		} else if (st == ST_NOT_FOUND) {
 			assert_null(v);
 		}

@@ -475,7 +475,7 @@ static void the_kernel_may_keep_what_its_own_node_hides_and_has_written(void **s
 	assert_false(core_cache_keep(core_at(w, 2), &others, file));
 	file = create(w, 1, "y", true);
 	put(w, 1, file, "seen");
-	assert_int_not_equal(state_value(node_state(node_at(w, 1)), file)->hidden, 0);
+	assert_int_not_equal(state_value(node_state(node_at(w, 1)), file)->rare->hidden, 0);
 	assert_true(core_cache_keep(core_at(w, 1), &mine, file));
 	core_cache_dropped(core_at(w, 1), &mine);
 }

@@ -96,7 +96,7 @@ static void a_large_write_counts_once_at_each_step_of_its_write_back(void **stat
 		hand_over(w, id);
 		(void)disk_work(&w->boxes[id]); /* it may have none */
 		flush(w, id);
-		saw_a_part |= state_value(n->state, large)->draft_bytes > 0;
+		saw_a_part |= state_value(n->state, large)->rare->draft_bytes > 0;
 		assert_int_equal(try_write(w, small, 50001), ST_NO_SPACE);
 		assert_int_equal(try_write(w, small, 50000), ST_OK);
 		assert_int_equal(try_write(w, small, 0), ST_OK);

@@ -21,7 +21,7 @@ static void all_names_of_a_value_are_equal(void **state)
 	assert_value(f, "x", "text");
 	assert_value(f, "z", "text");
 	assert_int_equal(value_at(f, "z")->file, file);
-	assert_int_equal(value_at(f, "z")->n_further, 2);
+	assert_int_equal(value_at(f, "z")->rare->n_further, 2);
 	assert_string_equal(listing(f, CORE_CACHE_ROOT), "x d z");
 	create(f, "z");
 	assert_status(f, ST_OK);
@@ -44,7 +44,7 @@ static void a_value_goes_with_its_last_name(void **state)
 		link_at(f, "a", "c");
 		for (size_t k = 0; k < 3; k++) {
 			assert_value(f, orders[i][2], "text");
-			assert_int_equal(value_at(f, orders[i][2])->n_further, 2 - k);
+			assert_int_equal(value_at(f, orders[i][2])->rare->n_further, 2 - k);
 			remove_at(f, orders[i][k], false, false);
 			assert_status(f, ST_OK);
 			assert_int_equal(f->token, k == 2 ? file : 0);
@@ -273,7 +273,7 @@ static void compare(struct state_fixture *f, const struct model *m)
 		for (size_t k = 0; m->at[i] != 0 && k < PATHS; k++) {
 			names += m->at[k] == m->at[i];
 		}
-		assert_true(names == 0 || value_at(f, paths[i])->n_further + 1 == names);
+		assert_true(names == 0 || value_at(f, paths[i])->rare->n_further + 1 == names);
 	}
 }
 

@@ -13,8 +13,8 @@ static void a_value_is_known_by_the_entry_that_made_it(void **state)
 	assert_status(f, ST_OK);
 	assert_int_equal(f->token, f->index);
 	assert_int_equal(value_at(f, "x")->file, f->index);
-	assert_int_equal(value_at(f, "x")->attr.mode, 0640);
-	assert_int_equal(value_at(f, "x")->attr.mtime_ns, f->unix_ms * 1000000);
+	assert_int_equal(value_at(f, "x")->mode, 0640);
+	assert_int_equal(value_at(f, "x")->mtime_ns, f->unix_ms * 1000000);
 	assert_value(f, "x", "");
 }
 
@@ -291,9 +291,9 @@ static void a_hidden_value_goes_with_its_session_unless_it_is_written(void **sta
 	make(f, 1, "empty", hidden);
 	make(f, 1, "written", hidden);
 	make(f, 2, "another's", hidden);
-	assert_true(value_at(f, "written")->hidden != 0);
+	assert_true(value_at(f, "written")->rare->hidden != 0);
 	write_at(f, "written", "x");
-	assert_int_equal(value_at(f, "written")->hidden, 0);
+	assert_int_equal(value_at(f, "written")->rare->hidden, 0);
 	end_session(f, 1, true);
 	assert_string_equal(listing(f, CORE_CACHE_ROOT), "written another's");
 }
