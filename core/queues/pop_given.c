@@ -5,8 +5,8 @@
  * longer than `timeo`, or than half the queue's timeout, after which the owner would end the
  * delivery as failed, the message is returned. The pop asks again, behind all consumers that wait
  * by then: another node may reach the store. If the store says that it does not have the bytes, the
- * delivery has failed. Such messages end up among the dead letters, where they are noticed, and can
- * be read if the store finds the bytes again.
+ * message goes to the dead letters at once. There it is noticed, and can be read if the store finds
+ * the bytes again.
  */
 #include <utlist.h>
 
@@ -14,7 +14,7 @@
 #include "core/store/store.h"
 #include "core/plant.h"
 
-/* How long to wait before a message whose bytes are missing is given again; arbitrary. */
+/* How long to wait before a dead letter whose bytes are missing is given again; arbitrary. */
 #define MISSING_MS 1000
 
 /* The store does not have the message's bytes. Another pop, without a front-end, takes over the
@@ -31,6 +31,7 @@ static void undeliverable(struct node *n, struct core_pop *p)
 	had->given_ms = p->given_ms;
 	had->wait = true;
 	had->missing = true;
+	had->buried = true;
 	had->number = p->number;
 	pop_unnumber(n, p);
 	HASH_ADD(hh, n->queues->pops_by_number, number, sizeof had->number, had);

@@ -123,7 +123,9 @@ void redis_paired_save(const struct redis *r, struct redis_link *l);
 void redis_sentinel_add(struct redis *r, const char *addr);
 void redis_sentinels_close(struct redis *r);
 void redis_sentinels_tick(struct redis *r);
-/* Have the Sentinels named the master after `since_ms`? true if there are none. */
-bool redis_sentinels_confirm(const struct redis *r, uint64_t since_ms);
+/* Have the Sentinels named the master after `since_ms`? true if there are none. Those that have
+ * not are asked at once, and their answers call redis_start_waiting(). */
+bool redis_sentinels_confirm(struct redis *r, uint64_t since_ms);
+void redis_start_waiting(struct redis *r);
 
 #endif

@@ -157,7 +157,7 @@ static void start(struct redis_op *op)
 	send_to(op, l);
 }
 
-static void start_waiting(struct redis *r)
+void redis_start_waiting(struct redis *r)
 {
 	uint64_t now_ms = uv_now(r->loop);
 	struct redis_op *op, *next;
@@ -340,7 +340,7 @@ static void refused(struct redis_op *op, const char *text)
 
 	if (redis_redirection_parse(text, &to)) {
 		redirected(op, &to);
-		start_waiting(r);
+		redis_start_waiting(r);
 		return;
 	}
 	if (op->kind == REDIS_PROBE) {
@@ -618,7 +618,7 @@ static void on_up(void *ctx, struct redis_link *l)
 	redis_paired_load(r, l);
 	redis_paired_save(r, l);
 	redis_map_up(r, l);
-	start_waiting(r);
+	redis_start_waiting(r);
 }
 
 static void on_down(void *ctx, struct redis_link *l)
@@ -668,7 +668,7 @@ static void on_tick(uv_timer_t *timer)
 		redis_map_check(r);
 		check_replicas(r);
 	}
-	start_waiting(r);
+	redis_start_waiting(r);
 }
 
 static void on_closed(void *arg)

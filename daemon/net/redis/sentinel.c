@@ -79,6 +79,17 @@ static void on_master(void *arg, const redisReply *reply)
 	if (r->map.links == NULL || votes_for(r, s->master) > votes_for(r, r->map.links->addr)) {
 		redis_map_set_master(r, s->master);
 	}
+	redis_start_waiting(r);
+}
+
+static void ask(struct redis_sentinel *s)
+{
+	if (s->link->step == LINK_UP && !s->asking) {
+		s->asking = true;
+		s->asked_ms = uv_now(s->redis->loop);
+		redis_link_askf(s->link, on_master, s, "SENTINEL get-master-addr-by-name %s",
+			s->redis->url.master);
+	}
 }
 
 void redis_sentinels_tick(struct redis *r)
@@ -88,26 +99,24 @@ void redis_sentinels_tick(struct redis *r)
 
 	LL_FOREACH (r->sentinels, s) {
 		redis_link_tick(s->link);
-		if (s->link->step == LINK_UP && !s->asking &&
-			now_ms >= s->asked_ms + ASK_EVERY_MS) {
-			s->asking = true;
-			s->asked_ms = now_ms;
-			redis_link_askf(s->link, on_master, s,
-				"SENTINEL get-master-addr-by-name %s", r->url.master);
+		if (now_ms >= s->asked_ms + ASK_EVERY_MS) {
+			ask(s);
 		}
 	}
 }
 
-bool redis_sentinels_confirm(const struct redis *r, uint64_t since_ms)
+bool redis_sentinels_confirm(struct redis *r, uint64_t since_ms)
 {
-	const struct redis_sentinel *s;
+	struct redis_sentinel *s;
 	bool any = r->sentinels == NULL;
+	bool all = true;
 
 	LL_FOREACH (r->sentinels, s) {
 		if (counts(s) && s->current_ms <= since_ms) {
-			return false;
+			all = false;
+			ask(s);
 		}
 		any = any || counts(s);
 	}
-	return any;
+	return any && all;
 }

@@ -67,6 +67,14 @@ sentinels_name_the_master_and_no_job_is_lost() {
 	expect_failure grep store.missing "$cluster"/node*/coordd.log
 	wait_until 20 fault_is 0
 
+	# Each lost job is a dead letter before the next one is delivered.
+	seq 100 >"$(queue 1 emptied)"
+	redis 2 flushall
+	echo new >"$(queue 1 emptied)"
+	expect_equal new "$(timeout $((20 * SLOW)) head -n 1 "$(queue 1 emptied)")" "the job behind the lost ones"
+	expect_equal 100 "$(queue_attribute 1 emptied@dead depth)" "dead letters"
+	rm "$(queue 1 emptied@dead)"
+
 	# The policy changes while the nodes are connected.
 	redis 2 config set maxmemory-policy allkeys-lru
 	wait_until 20 fault_is 1

@@ -78,7 +78,7 @@ who_waits_for_the_store_has_not_failed() {
 	expect_failure test -s "$(queue 1 late@dead)"
 }
 
-# Messages whose bytes are lost do not block those behind them, and end up among the dead letters.
+# Messages whose bytes are lost do not block those behind them, and are dead letters after their first delivery.
 what_it_has_lost_is_seen_among_the_dead_letters() {
 	local key value
 	echo lost >"$(queue 1 gone)"
@@ -93,9 +93,7 @@ what_it_has_lost_is_seen_among_the_dead_letters() {
 	grep -i 'input/output error' "$work/error"
 	"$BUILD/coordctl" --socket "$cluster/node1/http.sock" queue peek gone | grep -A 1 'Redis has lost' | grep behind
 	wait_until 5 test -f "$(queue 2 gone)"
-	wait_until 5 test -f "$(queue 3 gone)"
 	expect_equal behind "$(timeout $((20 * SLOW)) head -n1 "$(queue 2 gone)")" "the message behind it"
-	timeout $((20 * SLOW)) cat "$(queue 3 gone)" >/dev/null & # fails five times
 	wait_until 20 test -s "$(queue 1 gone@dead)"
 	grep -q store.missing "$cluster"/node*/coordd.log
 	appears 1 store_missing 'store: on .*not found in Redis'
