@@ -101,6 +101,7 @@ enum lane lane_of(const void *body, size_t len)
 	case WIRE__FRAME__BODY_CLOCK_ANSWER:
 		return LANE_URGENT;
 	case WIRE__FRAME__BODY_PROPOSE:
+	case WIRE__FRAME__BODY_UPLOAD:
 	case WIRE__FRAME__BODY_CHUNK_OFFER:
 	case WIRE__FRAME__BODY_SNAPSHOT_PART:
 		return LANE_BULK;

@@ -10,7 +10,7 @@
 
 enum lane {
 	LANE_ORDERED, /* all that is not named below */
-	LANE_BULK,    /* commands, entries, chunks of snapshots, and fetched bytes */
+	LANE_BULK,    /* commands, entries, chunks of snapshots, fetched and uploaded bytes */
 	LANE_URGENT,  /* small frames that leases and leadership depend on */
 };
 

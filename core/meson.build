@@ -13,7 +13,8 @@ dep_wire = declare_dependency(sources: wire_pb[1], dependencies: dep_protobuf)
 core_sources = files('json.c',
   'shell_word.c', 'lane.c', 'ring.c', 'status.c', 'trace.c', 'wire.c', 'wire_buf.c')
 core_sources += files('base/ages.c', 'base/base.c', 'base/command.c', 'base/submit.c', 'base/uses.c')
-core_sources += files('clients/feed.c', 'clients/fetch.c', 'clients/history.c', 'clients/join.c', 'clients/link.c', 'clients/routes.c')
+core_sources += files('clients/feed.c', 'clients/fetch.c', 'clients/history.c', 'clients/join.c', 'clients/link.c', 'clients/routes.c',
+  'clients/uploads.c')
 core_sources += files('node/admission.c', 'node/client.c', 'node/compaction.c', 'node/contacts.c', 'node/leader.c',
   'node/lease.c', 'node/drain.c', 'node/hooks.c', 'node/members.c', 'node/node.c', 'node/shutdown.c',
   'node/takeover.c', 'node/view.c')
@@ -42,7 +43,7 @@ core_sources += files(  'base/lease_label.c',
   'base/quota.c', 'node/disk_queues.c')
 core_sources += files('base/heap.c', 'base/watch.c', 'cache/recent.c', 'queues/watches.c')
 core_sources += files('node/rebuild.c', 'node/repair.c', 'node/scrub.c', 'node/snapshot_fetch.c', 'node/stall.c')
-core_sources += files('store/remote.c', 'store/store.c', 'store/sweep.c')
+core_sources += files('store/remote.c', 'store/store.c', 'store/sweep.c', 'store/upload.c')
 core_sources += files('reports/events.c', 'reports/keys.c', 'reports/metrics.c', 'reports/news.c',
   'reports/past.c', 'reports/problems.c', 'reports/reach.c', 'reports/report.c', 'reports/took.c')
 core_sources += files('queues/queue_waits.c', 'reports/hangs.c')

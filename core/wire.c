@@ -703,6 +703,10 @@ static bool body_valid(const Wire__Frame *w)
 	case WIRE__FRAME__BODY_CHUNK_WANT:
 	case WIRE__FRAME__BODY_SNAPSHOT_WANT:
 		return true; /* any numbers will do */
+	case WIRE__FRAME__BODY_UPLOAD:
+		return w->upload->n_parts <= CORE_PUSH_MESSAGES_MAX;
+	case WIRE__FRAME__BODY_UPLOADED:
+		return w->uploaded->status < ST_MAX_;
 	case WIRE__FRAME__BODY_SERVER_VIEW:
 	case WIRE__FRAME__BODY_FEED:
 	case WIRE__FRAME__BODY_FETCHED:

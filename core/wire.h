@@ -92,6 +92,8 @@
 #define WIRE_FORMAT_MACHINES 10u
 /* Of HTTP tokens in the state, and of several tokens of one name. */
 #define WIRE_FORMAT_HTTP_TOKENS 11u
+/* Of commands of clients whose bytes are in the store. */
+#define WIRE_FORMAT_UPLOADS 11u
 /* The newest format that this program reads. */
 #define WIRE_FORMAT_NEWEST 11u
 

@@ -16,7 +16,8 @@ REASONS = {
         Propose Refused KeepAlive KeepAliveAck ClusterTime WrongClock ClockProbe ClockAnswer Contact
         LockHandoff LockRevoke LeasesRenew LeasesRenewed QueueReturn QueueAsk QueueHeld
         CacheWant CacheLoan CacheStall CacheGrant CacheRecall CacheReturn CacheAsk CacheHeld""",
-    "names or carries a piece of opaque bytes": "Fetch Fetched Feed ChunkWant ChunkOffer SnapshotWant SnapshotPart",
+    "names or carries a piece of opaque bytes": """
+        Fetch Fetched Upload Uploaded Feed ChunkWant ChunkOffer SnapshotWant SnapshotPart""",
     "a server fills it from what it knows of a client's link": "Routed ClientLinks ClientOverdue ServerView",
     "made from applied commands: the simulator compares a client's state with the servers'": """
         FeedBatch FeedRecord FeedResult FeedQueueEvent""",

@@ -92,6 +92,16 @@ void settings_frame(struct node *n, uint64_t from, const Wire__Settings *w)
 	}
 }
 
+bool settings_others_have_store(const struct node *n)
+{
+	for (const struct server_settings *of = n->settings->others; of != NULL; of = of->hh.next) {
+		if (of->digest[CORE_SETTING_STORE] != 0) { /* 0: the option is missing */
+			return true;
+		}
+	}
+	return false;
+}
+
 /* Find the members that have the setting. Returns their number. */
 static size_t collect(const struct node *n, enum core_setting which,
 	const struct server_settings *ret_servers[RAFT_SERVERS_MAX])

@@ -11,6 +11,8 @@ void settings_fini(struct node *n);
 /* Send this server's settings if that is due, and compare. Call this about once a second. */
 void settings_compare(struct node *n);
 void settings_frame(struct node *n, uint64_t from, const Wire__Settings *w);
+/* Has another server recently said that it has --store? */
+bool settings_others_have_store(const struct node *n);
 
 /* `machines`: such as "one on node 1, node 2; another on node 3". */
 typedef void settings_fn(void *arg, const char *option, const char *machines);

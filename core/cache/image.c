@@ -347,13 +347,13 @@ static size_t load_pieces(struct load *load, struct cache_image *im)
 
 /* Put the command's bytes into the store, each piece as a part. The command keeps only their
  * number. */
-static struct stored_thing store_load(struct node *n, struct load *load)
+static struct stored_thing store_load(struct node *n, Wire__ValueWrite *write)
 {
 	struct core_bytes parts[FLIGHT_PIECES];
 	size_t count = 0;
 
-	for (size_t i = 0; i < load->write.n_bytes; i++) {
-		Wire__ValueBytes *run = &load->runs[i];
+	for (size_t i = 0; i < write->n_bytes; i++) {
+		Wire__ValueBytes *run = write->bytes[i];
 
 		for (size_t at = 0; at < run->data.len; at += CORE_DATA_PIECE) {
 			parts[count++] = (struct core_bytes){
@@ -363,6 +363,36 @@ static struct stored_thing store_load(struct node *n, struct load *load)
 		run->data.len = 0;
 	}
 	return store_put(n, parts, count);
+}
+
+/* The command as it was before store_load(). The caller frees it. */
+static Wire__Command *unpack_with_bytes(const struct cache_load *l)
+{
+	Wire__Command *command = wire__command__unpack(NULL, l->len, l->packed);
+
+	NEED_MEMORY(command != NULL);
+	for (size_t i = 0; i < command->value_write->n_bytes; i++) {
+		Wire__ValueBytes *run = command->value_write->bytes[i];
+
+		if (run->stored > 0) {
+			run->data.data = xmalloc(run->stored);
+			run->data.len = core_data_read(
+				l->image->flight.data, run->offset, run->data.data, run->stored);
+			run->stored = 0;
+		}
+	}
+	return command;
+}
+
+/* Put the command's bytes into the store under a new name. */
+static void store_again(struct node *n, struct cache_load *l)
+{
+	Wire__Command *command = unpack_with_bytes(l);
+
+	HASH_DEL(n->caches->loads, l);
+	l->stored = store_load(n, command->value_write);
+	HASH_ADD(hh, n->caches->loads, stored, sizeof l->stored, l);
+	wire__command__free_unpacked(command, NULL);
 }
 
 static void landed(struct node *n, void *arg, const struct command *c);
@@ -403,7 +433,7 @@ static void make_load(struct node *n, struct cache_image *im, struct load *load,
 	l->image = im;
 	l->ready = !stores || NODE_PLANTED(PLANT_STORE_UNWAITED);
 	if (stores) {
-		l->stored = store_load(n, load);
+		l->stored = store_load(n, &load->write);
 		HASH_ADD(hh, n->caches->loads, stored, sizeof l->stored, l);
 	}
 	command.format = format_of_mark(&im->flight.attr.maker);
@@ -736,6 +766,10 @@ bool images_stored(struct node *n, const struct stored_thing *thing, enum status
 
 	if (l == NULL) {
 		return false;
+	}
+	if (st == ST_STALE) {
+		store_again(n, l);
+		return true;
 	}
 	im = l->image;
 	l->ready = true;

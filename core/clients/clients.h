@@ -3,8 +3,8 @@
  *
  * A client mount (core/node/client.c) has a link to one member, its server. The server feeds it
  * the log without messages and bytes, forwards frames between the client and all other nodes, and
- * gives it the bytes of values. The log knows nothing of links, so a client may change servers at
- * any time: it keeps its session, and gets what it has missed, or a new snapshot.
+ * fetches and stores bytes for it. The log knows nothing of links, so a client may change servers
+ * at any time: it keeps its session, and gets what it has missed, or a new snapshot.
  */
 #ifndef COORDFS_CLIENTS_H
 #define COORDFS_CLIENTS_H
@@ -25,6 +25,8 @@ void link_frame(struct node *n, uint64_t client, const void *body, size_t len);
 void link_down(struct node *n, uint64_t client);
 /* Send a frame that may be lost: a link that has much queued does not get it. */
 void links_send_to_all(struct node *n, const Wire__Frame *frame);
+/* The store has answered a put. false: it is no upload of a client. */
+bool uploads_stored(struct node *n, const struct stored_thing *thing, enum status st);
 
 /* --- other servers ---------------------------------------------------------------------------- */
 
@@ -42,6 +44,7 @@ struct access *denied_access(const Wire__Denied *w, struct access *ret_access);
 
 /* --- the state has changed -------------------------------------------------------------------- */
 
+void uploads_applied(struct node *n, const struct applied_command *c);
 void feed_applied(struct node *n, const struct applied_command *c);
 void feed_queue_event(struct node *n, const struct queue_event *e);
 /* The entry that is being applied concerns this session: its client must hear of it at once. */

@@ -95,6 +95,7 @@ void feed_restored(struct node *n)
 {
 	join_abandon(n);
 	history_clear(n);
+	uploads_restored(n);
 	feed_members_changed(n);
 	for (struct client_link *l = n->clients->links; l != NULL; l = l->hh.next) {
 		if (is_fed(l)) {

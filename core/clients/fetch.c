@@ -7,7 +7,8 @@
  *
  * A place in the store says nothing about rights. So a client with limits also names the message.
  * If that is in a damaged chunk, the request waits for the repair: the answer "not found" would
- * count as a failed delivery.
+ * make it a dead letter. For the same reason, a server without a store leaves the request for a
+ * message unanswered. The client then returns the message, as it does while the store is away.
  */
 #include "core/clients/internal.h"
 
@@ -122,7 +123,9 @@ static struct link_fetch *fetch_new(struct node *n, struct client_link *l, uint6
 static void ask_store(struct link_fetch *f)
 {
 	f->fetch = store_fetch(f->node, &f->what, f->len, fetched, f);
-	if (f->fetch == NULL) {
+	if (f->fetch == NULL && f->queue != 0) {
+		fetch_free(f); /* a message, and no store */
+	} else if (f->fetch == NULL) {
 		fetched(f, NULL);
 	}
 }

@@ -8,6 +8,7 @@
  *   feed.c     what follows the snapshot, in batches
  *   history.c  the latest records of the feed
  *   fetch.c    bytes of values, and of messages in the store
+ *   uploads.c  puts the bytes of clients into the store
  *
  *   NEW --hello--> WAITS --snapshot begun--> LOADS --all of it sent--> FED
  *                    ^                         |                        |
@@ -67,6 +68,9 @@ struct client_link {
 	struct wire_buf keep_alive; /* a packed Routed that waits for the tick; or empty */
 	struct link_fetch *fetches; /* utlist; owned: those that wait for the store or a repair */
 	size_t n_fetches;
+	struct link_upload *uploads; /* utlist; borrowed from clients->uploads */
+	size_t n_uploads;
+	size_t upload_bytes;
 
 	struct client_link *join_prev, *join_next; /* clients->joining: WAITS, LOADS */
 	struct client_link *want_prev, *want_next; /* clients->wanting: `wanted` is ahead */
@@ -82,6 +86,13 @@ struct history {
 	uint64_t until_ms;
 };
 
+/* The facts of a ServerView about the store that can change. */
+struct store_view {
+	bool stores;
+	bool lacks_store;
+	enum store_state state;
+};
+
 struct clients {
 	struct client_link *links; /* uthash; owned */
 	struct client_link *joining;
@@ -90,6 +101,7 @@ struct clients {
 	uint64_t leader; /* as the clients were told */
 	uint64_t term;
 	bool members_changed;
+	struct store_view store; /* as the clients were told */
 
 	struct route *routes; /* uthash; owned */
 	uint64_t announced_ms;
@@ -103,6 +115,9 @@ struct clients {
 	struct history history;
 
 	struct gone_value *gone; /* uthash, oldest first; owned */
+
+	struct link_upload *uploads; /* uthash, oldest first; owned */
+	size_t putting_bytes;
 };
 
 /* link.c */
@@ -157,6 +172,15 @@ void history_add(struct node *n, uint64_t client, const struct wire_buf *record,
 bool history_collect(struct node *n, struct client_link *l);
 /* Also forgets which queues have changed. */
 void history_clear(struct node *n);
+
+/* uploads.c */
+bool uploads_are_taken(const struct node *n);
+void uploads_frame(struct node *n, struct client_link *l, const Wire__Upload *w);
+void uploads_tick(struct node *n);
+void uploads_restored(struct node *n);
+void uploads_end(struct node *n, struct client_link *l);
+/* Forget all uploads without a call of the env, which is gone. */
+void uploads_fini(struct node *n);
 
 /* fetch.c */
 void fetch_frame(struct node *n, struct client_link *l, const Wire__Fetch *w);

@@ -6,6 +6,7 @@
  */
 #include "core/clients/internal.h"
 
+#include "core/base/settings.h"
 #include "core/queues/queues.h"
 #include "core/store/store.h"
 
@@ -57,6 +58,11 @@ void link_send_view(struct node *n, const struct client_link *l, bool reconnecte
 	w.disk_bytes = n->disk_quota.bytes;
 	w.disk_room = n->disk_quota.room;
 	w.disk_full = n->disk_quota.full;
+	w.stores = n->clients->store.stores;
+	w.lacks_store = n->clients->store.lacks_store;
+	w.store_state = n->clients->store.state;
+	w.store_inline = n->o.store_inline;
+	w.store_small_value = n->o.store_small_value;
 	if (l->limited_by != 0) {
 		const struct core_token *t = state_token(n->state, l->limited_by);
 
@@ -78,6 +84,7 @@ static void stop(struct node *n, struct client_link *l)
 	join_end(n, l);
 	feed_end(n, l);
 	fetch_forget(n, l);
+	uploads_end(n, l);
 	wire_buf_fini(&l->keep_alive);
 	l->state = LINK_CLOSED;
 }
@@ -118,6 +125,7 @@ void link_down(struct node *n, uint64_t client)
 
 void clients_fini(struct node *n)
 {
+	uploads_fini(n);
 	while (n->clients->links != NULL) {
 		link_down(n, n->clients->links->client);
 	}
@@ -281,6 +289,8 @@ static void receive(struct node *n, struct client_link *l, const Wire__Frame *f)
 		}
 	} else if (l->state != LINK_NEW && f->body_case == WIRE__FRAME__BODY_FETCH) {
 		fetch_frame(n, l, f->fetch);
+	} else if (l->state != LINK_NEW && f->body_case == WIRE__FRAME__BODY_UPLOAD) {
+		uploads_frame(n, l, f->upload);
 	} else if (l->state != LINK_NEW && f->body_case == WIRE__FRAME__BODY_LOOK) {
 		look(n, l, f->look);
 	} else if (l->state != LINK_NEW && f->body_case == WIRE__FRAME__BODY_DENIED) {
@@ -321,6 +331,7 @@ void clients_tick(struct node *n)
 		fetch_tick(l);
 	}
 	routes_tick(n);
+	uploads_tick(n);
 	fetch_drop_gone(n, n->now_ms - MIN(n->now_ms, STORE_LATE_DROP_MS));
 }
 
@@ -329,11 +340,25 @@ void feed_members_changed(struct node *n)
 	n->clients->members_changed = true;
 }
 
+/* true: it has changed. */
+static bool update_store_view(struct node *n)
+{
+	struct store_view *v = &n->clients->store;
+	const struct store_view old = *v;
+
+	v->stores = uploads_are_taken(n);
+	v->lacks_store = !store_exists(n) && settings_others_have_store(n);
+	v->state = store_state(n);
+	return v->stores != old.stores || v->lacks_store != old.lacks_store ||
+	       v->state != old.state;
+}
+
 void clients_turn(struct node *n)
 {
 	struct clients *c = n->clients;
 
-	if (c->leader != node_leader(n) || c->term != node_term(n) || c->members_changed) {
+	if (update_store_view(n) || c->leader != node_leader(n) || c->term != node_term(n) ||
+		c->members_changed) {
 		c->leader = node_leader(n);
 		c->term = node_term(n);
 		c->members_changed = false;

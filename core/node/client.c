@@ -46,6 +46,7 @@ static void unlink_server(struct node *n)
 	n->link.synced = false;
 	n->own->client.leaderless = false;
 	n->own->client.inbox.len = 0;
+	upload_link_ended(n);
 	forget_partial(&n->own->client);
 }
 
@@ -77,6 +78,12 @@ bool client_route(struct node *n, uint64_t to, const Wire__Frame *frame)
 	node_send_to_server(n, WIRE_FRAME(ROUTED, routed, &w));
 	free(w.frame.data);
 	return true;
+}
+
+void client_add_settled(struct node *n, Wire__KeepAlive *ka)
+{
+	ka->settled_upload = upload_settled(n, node_expects_stored);
+	ka->settled_index = ka->settled_upload != 0 ? state_index(n->state) : 0;
 }
 
 void node_server_up(struct node *n, uint64_t server)
@@ -237,6 +244,21 @@ static bool take_rights(struct node *n, const Wire__ServerView *w)
 	return true;
 }
 
+/* A client that reaches no server with the store stays in the end, because locks need none. */
+static bool leave_for_store(struct node *n, const Wire__ServerView *w)
+{
+	struct client *c = &n->own->client;
+
+	if (!w->lacks_store) {
+		c->storeless = 0;
+	} else if (c->storeless + 1 < n->link.members.n) {
+		c->storeless++;
+		leave(n, "this server has no --store, unlike others");
+		return true;
+	}
+	return false;
+}
+
 static int take_view(struct node *n, const Wire__ServerView *w)
 {
 	struct raft_config members = {0};
@@ -255,6 +277,10 @@ static int take_view(struct node *n, const Wire__ServerView *w)
 	n->disk_quota = (struct disk_quota){w->disk_bytes, w->disk_room, w->disk_full};
 	n->env->peers(n->env->ctx, &n->link.members);
 	news_client_members(n, first);
+	if (leave_for_store(n, w)) {
+		return 0;
+	}
+	upload_take_view(n, w);
 	news_leader(n);
 	if (w->reconnected) {
 		node_leader_reached(n);
@@ -293,6 +319,9 @@ static int receive(struct node *n, const Wire__Frame *f)
 		return 0;
 	case WIRE__FRAME__BODY_LOOKED:
 		queues_looked(n, f->looked);
+		return 0;
+	case WIRE__FRAME__BODY_UPLOADED:
+		upload_answered(n, f->uploaded, node_store_put_done);
 		return 0;
 	case WIRE__FRAME__BODY_FETCHED:
 		store_remote_fetched(n, f->fetched);
@@ -343,6 +372,7 @@ void client_flush(struct node *n)
 		take_frame(n, inbox->data + at + sizeof len, len);
 	}
 	inbox->len = 0;
+	upload_fail_stranded(n, node_store_put_done);
 }
 
 /* --- the choice of the server --------------------------------------------------------------- */

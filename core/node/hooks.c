@@ -212,6 +212,7 @@ static bool had_limits(const struct node *n, const char *revoked)
 
 static void on_applied(void *ctx, const struct applied_command *c)
 {
+	uploads_applied(ctx, c);
 	feed_applied(ctx, c);
 	news_applied(ctx, c);
 	if (c->command->op_case == WIRE__COMMAND__OP_TOKEN_REVOKE &&

@@ -56,9 +56,10 @@ struct follower_session {
 	uint64_t appended_seq; /* of the last command of it in the leader's log */
 	uint64_t turned_down;  /* serial of the last Propose of it that was refused */
 	uint64_t seen_ms;
-	bool ending;        /* its end is in the log, perhaps not committed */
-	uint64_t ending_ms; /* when the end was last proposed */
-	bool overdue;       /* its keep-alives do not count any more: see ClientOverdue */
+	uint64_t settled_upload; /* as in KeepAlive, at an index that this node has applied */
+	bool ending;             /* its end is in the log, perhaps not committed */
+	uint64_t ending_ms;      /* when the end was last proposed */
+	bool overdue;            /* its keep-alives do not count any more: see ClientOverdue */
 	UT_hash_handle hh;
 };
 
@@ -227,6 +228,7 @@ struct client {
 	uint64_t goal;      /* the log was committed up to here */
 	uint64_t goal_ms;   /* at this time; 0: there is no goal */
 	unsigned doublings; /* of the time that a server has to make progress */
+	size_t storeless;   /* servers in a row that were left because they lack the store */
 	bool leaderless;    /* the present server says that it has no leader */
 };
 
@@ -275,6 +277,8 @@ void node_forgot(struct node *n, const char *what);
 void node_replace_state(struct node *n, struct state *fresh);
 /* Frames between this node and the leader may have been lost. */
 void node_leader_reached(struct node *n);
+/* May a command of this node still refer to the thing? */
+bool node_expects_stored(const struct node *n, const struct stored_thing *thing);
 
 /* hooks.c */
 void hooks_init(struct node *n);
@@ -348,6 +352,8 @@ void lease_lose(struct node *n, const char *why);
 bool client_route(struct node *n, uint64_t to, const Wire__Frame *frame);
 /* Handle the frames that have come in this turn. */
 void client_flush(struct node *n);
+/* Tell the leader which uploads its sweep may judge. */
+void client_add_settled(struct node *n, Wire__KeepAlive *ka);
 void client_tick(struct node *n);
 void client_fini(struct node *n);
 
@@ -358,6 +364,8 @@ void leader_tick(struct node *n);
 void leader_propose(struct node *n, uint64_t from, const Wire__Propose *p);
 void leader_client_overdue(struct node *n, const Wire__ClientOverdue *w);
 void leader_keep_alive(struct node *n, uint64_t from, const Wire__KeepAlive *ka);
+/* May another node's live session still submit a command that refers to the thing? */
+bool leader_expects_stored(const struct node *n, const struct stored_thing *thing);
 void leader_read_ready(struct node *n, uint64_t read_id, uint64_t index, bool ok);
 void leader_answer(struct node *n); /* keep-alives whose round is complete */
 void leader_session_event(struct node *n, const struct session *s, enum session_event what);

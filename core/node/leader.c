@@ -53,6 +53,7 @@ static struct follower_session *know(struct node *n, const struct session *s)
 		f->incarnation = s->incarnation;
 		f->appended_seq = 0;
 		f->turned_down = 0;
+		f->settled_upload = 0;
 	}
 	/* What is applied is in the log; a new leader still applies what it inherited. */
 	f->appended_seq = MAX(f->appended_seq, s->last_seq);
@@ -151,14 +152,15 @@ static int propose(struct node *n, const ProtobufCBinaryData *command, bool pati
 	return rc;
 }
 
-/* Copy a valid command, and add what only the leader may set: the token that limits it, and the
- * lease clock. Protobuf merges concatenated messages. */
+/* Copy a valid command, and add what only the leader may set: the token that limits it, the
+ * format that its sender implies, and the lease clock. Protobuf merges concatenated messages. */
 static ProtobufCBinaryData complete(struct node *n, const ProtobufCBinaryData *command,
 	const struct state_origin *is, uint64_t token)
 {
 	Wire__Command tail = WIRE__COMMAND__INIT;
 	ProtobufCBinaryData copy;
 
+	tail.format = is->format;
 	if (token != 0 && members_lacking(n, WIRE_FORMAT_SHARES) == 0) {
 		tail.format = MAX(is->format, quota_format(n, state_rights(n->state, token)));
 	}
@@ -186,7 +188,10 @@ static int append(struct node *n, uint64_t from, const ProtobufCBinaryData *comm
 	}
 	restamped = timekeeper_restamp(n, command, is.time);
 	command = restamped.data != NULL ? &restamped : command;
-	if (p->limited_by != 0 || is.of_lease) {
+	if (is.is_stored && routes_know(n, from)) {
+		is.format = MAX(is.format, WIRE_FORMAT_UPLOADS);
+	}
+	if (p->limited_by != 0 || is.of_lease || is.is_stored) {
 		completed = complete(n, command, &is, p->limited_by);
 		command = &completed;
 	}
@@ -314,6 +319,9 @@ void leader_keep_alive(struct node *n, uint64_t from, const Wire__KeepAlive *ka)
 		}
 		f->seen_ms = n->now_ms;
 		timekeeper_note_wrong(n, s, ka->clock_ahead_ms);
+		if (ka->settled_index <= state_index(n->state)) {
+			f->settled_upload = MAX(f->settled_upload, ka->settled_upload);
+		}
 	}
 	k = xcalloc(1, sizeof *k);
 	k->read_id = ++n->own->leader.read_id;
@@ -330,6 +338,20 @@ void leader_keep_alive(struct node *n, uint64_t from, const Wire__KeepAlive *ka)
 		DL_DELETE(n->own->leader.keep_alives, k);
 		free(k);
 	}
+}
+
+bool leader_expects_stored(const struct node *n, const struct stored_thing *thing)
+{
+	for (const struct session *s = state_sessions(n->state); s != NULL; s = s->next) {
+		if (s->incarnation == thing->incarnation) {
+			const struct follower_session *f =
+				TABLE_FIND(n->own->leader.sessions, s->id);
+
+			return f == NULL || f->incarnation != s->incarnation ||
+			       thing->number > f->settled_upload;
+		}
+	}
+	return false;
 }
 
 void leader_read_ready(struct node *n, uint64_t read_id, uint64_t index, bool ok)

@@ -307,6 +307,9 @@ static void send_keep_alive(struct node *n)
 	ka.incarnation = l->incarnation;
 	ka.serial = l->own->serial;
 	ka.clock_ahead_ms = cluster_clock_wrong_ms(n);
+	if (n->o.client) {
+		client_add_settled(n, &ka);
+	}
 	node_send_frame(n, leader, WIRE_FRAME(KEEP_ALIVE, keep_alive, &ka));
 }
 

@@ -315,6 +315,8 @@ static void receive(struct node *n, uint64_t from, const Wire__Frame *f)
 	case WIRE__FRAME__BODY_FETCHED:
 	case WIRE__FRAME__BODY_LOOK:
 	case WIRE__FRAME__BODY_LOOKED:
+	case WIRE__FRAME__BODY_UPLOAD:
+	case WIRE__FRAME__BODY_UPLOADED:
 	case WIRE__FRAME__BODY__NOT_SET:
 	case _WIRE__FRAME__BODY__CASE_IS_INT_SIZE:
 		break; /* of a newer release */
@@ -598,6 +600,7 @@ void node_flush(struct node *n)
 		compaction_turn(n);
 		clients_turn(n);
 		store_remote_turn(n);
+		upload_turn(n);
 		news_wake(n);
 		takeover_answer(n);
 	}
@@ -684,7 +687,7 @@ void node_client_down(struct node *n, uint64_t client)
 
 void node_store_put_done(struct node *n, const struct stored_thing *thing, enum status st)
 {
-	if (!images_stored(n, thing, st)) {
+	if (!uploads_stored(n, thing, st) && !images_stored(n, thing, st)) {
 		queue_op_stored(n, thing, st);
 	}
 }
@@ -694,9 +697,15 @@ void node_store_got(struct node *n, uint64_t request, const void *data, size_t l
 	store_got(n, request, data, len);
 }
 
-static bool is_coming(const struct node *n, const struct stored_thing *thing)
+bool node_expects_stored(const struct node *n, const struct stored_thing *thing)
 {
 	return commands_store(n, thing) || queue_ops_store(n, thing) || images_store(n, thing);
+}
+
+static bool is_coming(const struct node *n, const struct stored_thing *thing)
+{
+	return node_expects_stored(n, thing) ||
+	       (thing->incarnation != n->lease.incarnation && leader_expects_stored(n, thing));
 }
 
 void node_store_listed(struct node *n, const struct stored_thing *things, size_t count, bool more)

@@ -215,13 +215,15 @@ void queue_op_stored(struct node *n, const struct stored_thing *thing, enum stat
 	if (op == NULL) {
 		return; /* the push was given up */
 	}
-	if (st != ST_OK && st != ST_BUSY) {
+	if (st != ST_OK && st != ST_BUSY && st != ST_STALE) {
 		finish(n, op, st, 0);
 		return;
 	}
 	leave_state(n, op);
 	if (st == ST_BUSY) {
 		bypass_store(n, op);
+	} else if (st == ST_STALE) {
+		drop_stored(n, op);
 	}
 	queued(n, op);
 }

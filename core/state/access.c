@@ -210,6 +210,20 @@ static bool adds_bytes(const struct access *rule, bool outputs)
 		       (outputs && rule->verb == VERB_TAKE));
 }
 
+bool access_upload(const struct rights *r, uint64_t bytes)
+{
+	bool writes;
+
+	if (r == NULL) {
+		return true;
+	}
+	writes = !r->has_rules;
+	for (size_t i = 0; i < r->n_rules; i++) {
+		writes = writes || adds_bytes(&r->rules[i], false);
+	}
+	return writes && (r->quota == 0 || bytes <= r->quota);
+}
+
 /* Does a wider rule count the same names, or an earlier one with the same prefix? */
 static bool is_covered(const struct rights *r, const struct access *rule, bool outputs)
 {

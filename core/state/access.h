@@ -70,6 +70,8 @@ static inline bool access_has_own_quota(const struct rights *r)
 uint64_t access_used(const struct state *s, const struct rights *r, uint32_t format);
 /* The same for the output of a failed job, for which the rules with `take` count, too. */
 uint64_t access_used_by_worker(const struct state *s, const struct rights *r, uint32_t format);
+/* May a client have so many bytes in the store that no command refers to yet? */
+bool access_upload(const struct rights *r, uint64_t bytes);
 /* Does the quota let the value have this size? */
 bool access_size(const struct state *s, const struct rights *r, uint32_t format,
 	const struct value *v, uint64_t size);

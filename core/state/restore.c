@@ -151,6 +151,7 @@ static int restore_session(struct state_restore *r, const Wire__SnapSession *w)
 		.nonce = w->nonce,
 		.last_seq = w->last_seq,
 		.began_seq = w->began_seq,
+		.last_upload = w->last_upload,
 		.opened_unix_ms = w->opened_unix_ms,
 		.ttl_ms = w->ttl_ms,
 		.weight = session_weight(w->weight, w->client || w->owns_nothing),

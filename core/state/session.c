@@ -167,6 +167,7 @@ static void session_resume(
 		live->last_seq = 0;
 	}
 	live->began_seq = live->last_seq;
+	live->last_upload = 0;
 	live->takeover = open->takeover;
 	live->incarnation = index;
 	live->nonce = open->nonce;

@@ -115,6 +115,7 @@ static void put_session(struct state_snapshot *snap, const struct session *from,
 	w.owns_nothing = from->weight == 0;
 	w.host = (char *)(uintptr_t)from->host; /* packing only reads it */
 	if (!snap->thin) {
+		w.last_upload = from->last_upload;
 		uses_to_wire(from, &w);
 	}
 	snapshot_put(snap, SNAP_RECORD(SESSION, session, &w), &snap->forced);

@@ -276,6 +276,9 @@ static void apply_of_session(struct state *s, const Wire__Command *cmd)
 		c.status = share_carry_out(s, of, cmd, &c);
 		lease_slots_settle(s);
 	}
+	if (of->client && c.status == ST_OK) {
+		of->last_upload = MAX(of->last_upload, cmd->stored);
+	}
 	if (outcome_is_awaited(cmd)) {
 		outcome_add(s, of, cmd->seq, c.status, c.token);
 	}
@@ -388,8 +391,8 @@ static struct state_origin origin_of(const Wire__Command *cmd)
 	o.moves = cmd->op_case == WIRE__COMMAND__OP_QUEUE_MOVE;
 	o.of_lease = is_of_lease(cmd);
 	o.is_limited = cmd->limited_by != 0;
-	/* Clients have no store. */
-	o.for_members = cmd->stored != 0 || cmd->op_case == WIRE__COMMAND__OP_TOKEN_ADD ||
+	o.is_stored = cmd->stored != 0;
+	o.for_members = cmd->op_case == WIRE__COMMAND__OP_TOKEN_ADD ||
 			cmd->op_case == WIRE__COMMAND__OP_TOKEN_REVOKE ||
 			cmd->op_case == WIRE__COMMAND__OP_BACKUP_SAVED ||
 			cmd->op_case == WIRE__COMMAND__OP_CLOCK_STEP ||

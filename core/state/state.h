@@ -95,6 +95,7 @@ struct session {
 	uint64_t last_seq;  /* of the last command applied in this incarnation */
 	uint64_t began_seq; /* last_seq when this incarnation began; not 0 only after a takeover */
 	bool takeover;      /* this incarnation has taken over all that the former one had */
+	uint64_t last_upload; /* of a client: the highest that was accepted in this incarnation */
 	uint64_t opened_unix_ms;
 	uint32_t ttl_ms;
 	uint32_t weight; /* in the ring: 0..RING_WEIGHT_MAX; 0 for a client */
@@ -268,6 +269,7 @@ struct state_origin {
 	bool gives_back;
 	bool moves;       /* see state_amend_move() */
 	bool of_lease;    /* the leader must set `lease_clock_ms` */
+	bool is_stored;   /* its bytes are in the store */
 	bool for_members; /* a client must not send it */
 	bool for_clients; /* a member must not send it */
 	bool is_limited;  /* it has `limited_by`, which only the leader may set */

@@ -23,6 +23,7 @@ struct sweep {
 	uint64_t id;    /* and comes after this message of it */
 	uint64_t file;  /* then the next value is one after this */
 	uint64_t listed_ms;
+	uint64_t led_term; /* the last term in which this node has led */
 };
 
 /* Dropped from the store at `due_ms`. */
@@ -30,6 +31,18 @@ struct late_drop {
 	struct stored what;
 	uint64_t due_ms;
 	struct late_drop *prev, *next; /* store->late, in order of time */
+};
+
+/* A client's side of its uploads. */
+struct uploader {
+	bool server_stores; /* as the last ServerView has said, and the next one, too */
+	enum store_state server_state;
+	struct upload *open;   /* uthash, by number; owned: those without an answer */
+	struct upload *unsent; /* borrowed: the first of them that was not sent */
+	size_t sent_bytes;
+	size_t window_bytes;
+	uint64_t last_stale; /* uploads up to this number have begun on a former link */
+	uint64_t settled;
 };
 
 struct store {
@@ -42,10 +55,17 @@ struct store {
 	struct late_drop *late; /* utlist; owned */
 	size_t n_late;
 	struct sweep sweep;
+	struct uploader uploader;
 };
 
 /* A fetch of a client is about to be freed. */
 void store_remote_leave(struct node *n, const struct store_fetch *f);
+
+/* store_put() and store_drop_thing() of a client. */
+void upload_begin(struct node *n, const struct stored_thing *thing, const struct core_bytes *parts,
+	size_t count);
+void upload_cancel(struct node *n, const struct stored_thing *thing);
+void upload_fini(struct node *n);
 
 /* The state refers to `thing`: the sweep that is under way must keep it. */
 void sweep_mark(struct node *n, const struct stored_thing *thing);

@@ -15,8 +15,16 @@ void store_init(struct node *n)
 	n->store->sweep.due_ms = n->now_ms + n->o.store_sweep_ms;
 }
 
+bool store_exists(const struct node *n)
+{
+	return n->o.client ? n->store->uploader.server_stores : n->env->store_put != NULL;
+}
+
 enum store_state store_state(const struct node *n)
 {
+	if (n->o.client) {
+		return n->store->uploader.server_state;
+	}
 	return n->env->store_state != NULL ? n->env->store_state(n->env->ctx) : STORE_READY;
 }
 
@@ -29,7 +37,7 @@ static struct store_key key_of(const struct node *n, const struct stored_thing *
 
 bool store_takes(const struct node *n, size_t messages, size_t bytes)
 {
-	return n->env->store_put != NULL && bytes > messages * n->o.store_inline &&
+	return store_exists(n) && bytes > messages * n->o.store_inline &&
 	       store_state(n) != STORE_UNREPLICATED;
 }
 
@@ -39,13 +47,20 @@ bool store_takes_value(const struct node *n, const struct value *v, uint64_t siz
 	       (v == NULL || !value_has_records(v->dir));
 }
 
+void store_put_as(struct node *n, const struct stored_thing *thing, const struct core_bytes *parts,
+	size_t count)
+{
+	const struct store_key key = key_of(n, thing);
+
+	n->env->store_put(n->env->ctx, &key, parts, count);
+}
+
 struct stored_thing store_put(struct node *n, const struct core_bytes *parts, size_t count)
 {
 	const struct stored_thing thing = {n->lease.incarnation, ++n->store->last_number};
-	const struct store_key key = key_of(n, &thing);
 
 	ASSERT(thing.incarnation != 0);
-	n->env->store_put(n->env->ctx, &key, parts, count);
+	(n->o.client ? upload_begin : store_put_as)(n, &thing, parts, count);
 	return thing;
 }
 
@@ -55,13 +70,17 @@ void store_drop_thing(struct node *n, const struct stored_thing *thing)
 {
 	const struct store_key key = key_of(n, thing);
 
-	n->env->store_drop(n->env->ctx, &key, STORE_ALL_PARTS);
+	if (n->o.client) {
+		upload_cancel(n, thing);
+	} else {
+		n->env->store_drop(n->env->ctx, &key, STORE_ALL_PARTS);
+	}
 }
 
 /* Incarnations are indexes of the log: a session that this node has not applied yet may be live. */
 bool store_is_ours(const struct node *n, const struct stored_thing *thing)
 {
-	const struct session *s;
+	const struct raft_config *members = node_members(n);
 
 	if (n->env->store_put == NULL || !node_lives(n)) {
 		return false;
@@ -72,8 +91,10 @@ bool store_is_ours(const struct node *n, const struct stored_thing *thing)
 	if (!node_leads(n) || thing->incarnation > state_index(n->state)) {
 		return false;
 	}
-	for (s = state_sessions(n->state); s != NULL; s = s->next) {
-		if (s->incarnation == thing->incarnation) {
+	for (size_t i = 0; i < members->n; i++) {
+		const struct session *s = state_session_of_node(n->state, members->servers[i].id);
+
+		if (s != NULL && s->incarnation == thing->incarnation) {
 			return false;
 		}
 	}
@@ -264,6 +285,7 @@ void store_fini(struct node *n)
 	while (n->store->late != NULL) {
 		late_free(n, n->store->late);
 	}
+	upload_fini(n);
 	free(n->store->sweep.marks);
 	free(n->store);
 }

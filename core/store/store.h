@@ -7,7 +7,7 @@
  *
  * A thing in the store has a name that is never used again: the cluster, the incarnation of the
  * session under which it was put, and a number. The parts of a thing are dropped as they leave the
- * state: by the node of that session, or by the leader when the session has ended.
+ * state: by the member of that session, or by the leader if the session has ended or is a client's.
  */
 #ifndef COORDFS_STORE_H
 #define COORDFS_STORE_H
@@ -19,6 +19,10 @@
 
 /* The callback may take *bytes, which are freed otherwise. NULL: the store does not have them. */
 typedef void store_fetched_fn(void *arg, uint8_t **bytes);
+/* The result of a put: as in struct env, or on a client ST_STALE: put the bytes again. */
+typedef void store_put_fn(struct node *n, const struct stored_thing *thing, enum status st);
+/* May a command that this node has not applied yet refer to the thing? */
+typedef bool store_is_coming_fn(const struct node *n, const struct stored_thing *thing);
 
 /* The bytes of a removed value are kept for so long: by then, every node has applied the removal,
  * and nodes that have the value open have fetched them (cache/bytes.c). Arbitrary. */
@@ -46,6 +50,8 @@ struct store_fetch {
 };
 
 void store_init(struct node *n);
+/* Can this node put bytes into a store? A client does so through its server. */
+bool store_exists(const struct node *n);
 enum store_state store_state(const struct node *n);
 /* Does a value of `size` bytes belong into the store? Records of periodic jobs never do: they
  * decide whether a job runs. `v` may be NULL. */
@@ -54,6 +60,9 @@ bool store_takes_value(const struct node *n, const struct value *v, uint64_t siz
 bool store_takes(const struct node *n, size_t messages, size_t bytes);
 /* Put the parts, which are copied, under the live session. node_store_put_done() follows. */
 struct stored_thing store_put(struct node *n, const struct core_bytes *parts, size_t count);
+/* The same on a member, under a name that a client has chosen. */
+void store_put_as(struct node *n, const struct stored_thing *thing, const struct core_bytes *parts,
+	size_t count);
 /* Drop a thing that the state does not refer to, and never will. This also ends its put. */
 void store_drop_thing(struct node *n, const struct stored_thing *thing);
 /* NULL: this node has no store. */
@@ -83,12 +92,22 @@ void store_remote_fetched(struct node *n, const Wire__Fetched *w);
 struct stored stored_from_wire(const Wire__StoredBytes *w);
 void stored_to_wire(const struct stored *what, size_t len, Wire__StoredBytes *ret_wire);
 
+/* upload.c: a client's puts. */
+void upload_take_view(struct node *n, const Wire__ServerView *w);
+void upload_turn(struct node *n);
+void upload_answered(struct node *n, const Wire__Uploaded *w, store_put_fn *done);
+void upload_link_ended(struct node *n);
+/* End the uploads of a former link, and those that the present server does not take. */
+void upload_fail_stranded(struct node *n, store_put_fn *done);
+/* The number up to which no upload of the live session is still to be referred to. */
+uint64_t upload_settled(struct node *n, store_is_coming_fn *is_coming);
+
 /* Things may have been left in the store: begin a sweep before long. */
 void sweep_soon(struct node *n);
 /* Give up the sweep that is under way, as its marks do not hold any more. */
 void sweep_stop(struct node *n);
-/* The store has these things, and `more`. `is_coming`: may a command still refer to a thing? */
+/* The store has these things, and `more`. */
 void sweep_listed(struct node *n, const struct stored_thing *things, size_t count, bool more,
-	bool (*is_coming)(const struct node *n, const struct stored_thing *thing));
+	store_is_coming_fn *is_coming);
 
 #endif

@@ -14,7 +14,7 @@
  * what it has. This node drops the objects that it owns and that have no mark, unless a
  * command on its way refers to them. That is safe: whatever the state has referred to since the
  * sweep began has a mark. A thing without one will never be referred to once its session has ended,
- * or this node has no command under way for it.
+ * or its node has no command under way for it. Clients tell that to the leader in keep-alives.
  *
  * Marks are bits, found by a hash (Bloom, 1970): ten million messages take 20 MB during a sweep. A
  * few things without a reference share their bits with others. They are dropped by a later sweep,
@@ -92,6 +92,7 @@ static void begin(struct node *n)
 	w->seed = node_draw(n);
 	w->queue = w->id = w->file = 0;
 	w->step = SWEEP_MARKS;
+	w->due_ms = UINT64_MAX; /* until sweep_soon(): this sweep may mark what is removed later */
 	DL_FOREACH (n->store->late, d) {
 		sweep_mark(n, &d->what.thing);
 	}
@@ -164,11 +165,11 @@ static void end(struct node *n)
 
 	free(TAKE(w->marks));
 	w->step = SWEEP_RESTS;
-	w->due_ms = n->now_ms + n->o.store_sweep_ms;
+	w->due_ms = MIN(w->due_ms, n->now_ms + n->o.store_sweep_ms);
 }
 
 void sweep_listed(struct node *n, const struct stored_thing *things, size_t count, bool more,
-	bool (*is_coming)(const struct node *n, const struct stored_thing *thing))
+	store_is_coming_fn *is_coming)
 {
 	struct sweep *w = &n->store->sweep;
 
@@ -209,6 +210,10 @@ void sweep_tick(struct node *n)
 
 	if (n->env->store_put == NULL || !node_lives(n) || n->stopping) {
 		return;
+	}
+	if (node_leads(n) && w->led_term != node_term(n)) {
+		w->led_term = node_term(n);
+		sweep_soon(n); /* no node has dropped the parts of clients during the election */
 	}
 	if (w->step == SWEEP_RESTS && n->now_ms >= w->due_ms) {
 		begin(n);

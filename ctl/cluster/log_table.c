@@ -488,6 +488,10 @@ const struct log_row log_rows[] = {
 		"Redis could not be used for 3 seconds. Calls that need it wait, and fail after "
 		"--timeo. The line store.ok marks the end",
 		.remedy_of = "store_fault", .see = "reference/redis.md#failures"},
+	{"store.ignored", "warning",
+		"this client ignores --store, because its server uses Redis for it",
+		"remove the options that begin with --store, and the password, from this machine",
+		.see = "reference/redis.md#clients"},
 	{"store.lost", "warning",
 		"the connection to a server of Redis has ended. coordd connects again",
 		"do nothing if Redis was restarted. Otherwise check that server and the network",

@@ -415,7 +415,9 @@ static int settle_client(struct server_options *s)
 		return usage(s->connect == variable ? "COORDFS_CONNECT" : "--connect",
 			" makes a client, which excludes --id, --peers, --join and --listen");
 	}
+	s->store_ignored = s->store != NULL;
 	s->store = s->store_user = s->store_password_file = NULL;
+	s->store_tls = (struct redis_tls_files){0};
 	s->http = s->http != NULL ? s->http : "off";
 	return -1;
 }

@@ -34,6 +34,7 @@ struct server_options {
 	const char *connect; /* HOST[:PORT],… of servers: this is a client mount; NULL: a member */
 	const char *client_token_file; /* NULL: the token is in the environment */
 	const char *store;             /* redis://...; NULL: messages are kept in the log */
+	bool store_ignored;            /* a client was given --store */
 	struct redis_tls_files store_tls;
 	const char *store_user;          /* NULL: the default user */
 	const char *store_password_file; /* NULL: no authentication */

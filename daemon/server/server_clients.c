@@ -219,6 +219,11 @@ int server_open_uplink(struct server *s, char *err, size_t err_size)
 		.trace = s->o.trace};
 	int rc = client_token_load(o.token_file, &o.token, err, err_size);
 
+	if (s->o.store_ignored) {
+		TRACE(&s->o.trace, TRACE_WARN, "store.ignored",
+			"text=\"a client ignores --store, because its server uses Redis for it: "
+			"remove the option and the password from this machine\"");
+	}
 	rc = rc < 0 ? rc : start_client_dir(&s->o, err, err_size);
 	rc = rc < 0 ? rc : derive_key(o.dir, o.key, err, err_size);
 	if (rc == 0) {

@@ -333,6 +333,7 @@ static void add_session(uint64_t *h, const struct session *session, bool thin)
 	add(h, session->weight);
 	add(h, session->n_claims);
 	if (!thin) {
+		add(h, session->last_upload);
 		add_requests(h, session);
 	}
 	DL_FOREACH2 (session->claims, c, session_next) {

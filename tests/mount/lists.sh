@@ -19,7 +19,7 @@ WITHOUT_MOUNTS="cron no_mount api_leases api_tables api_waits coordctl_once coor
 RELEASE="clean_container containers debian_kernel manual package whole_week
 	filesystems newest_libfuse programs_npm publish site
 	delegation inotify_kills kill_steps supervisor upgrade_leased
-	api_crowd benchmarks cache_coherence many_waiters slow_link
+	api_crowd benchmarks cache_coherence many_waiters slow_link store_bulk
 	store_cache store_queues proxies_faults bad_server_near bad_server_far"
 
 # Neither among the short nor the long tests: it has a word of its own.
@@ -38,7 +38,7 @@ ON_CLIENTS="flock_basic queue_basic queue_results cache_durability"
 # very often.
 UNSANITIZED="api_crowd cache_coherence cache_pages cache_writeback delegation leader_kill many_waiters partition queue_failover queue_readers
 	queue_workers queue_idioms programs_languages discovery poor_network bad_server_near bad_server_far help_examples week whole_week
-	archive benchmarks clean_container containers debian_kernel default_container helm_chart inotify_kills kill_steps manual mount_cluster no_mount newest_libfuse package publish readme_tour runner site supervisor_limits upgrade upgrade_leased"
+	archive benchmarks clean_container containers debian_kernel default_container helm_chart inotify_kills kill_steps manual mount_cluster no_mount newest_libfuse package publish readme_tour runner site store_bulk supervisor_limits upgrade upgrade_leased"
 
 # Those of "quick", which use no program beyond the packages of the build.
 QUICK="as_a_file cache_pages flock_basic forced queue_dead queue_order views"

@@ -85,6 +85,7 @@ test('sim_seeds', sim, args: ['--seeds', '11-25', '--jobs', '2'], suite: 'sim', 
 # Checks C8.
 test('sim', sim, args: ['--seeds', '26-200', '--jobs', '2'], suite: 'sim', timeout: 900)
 test('sim_tokens', sim, args: ['--with', 'mounts,rules,new-tokens,cluster-leases', '--seconds', '10', '--seeds', '1-8'], suite: 'sim', timeout: 300)
+test('sim_uploads', sim, args: ['--with', 'mounts,queues,values,store', '--seconds', '10', '--seeds', '1-8'], suite: 'sim', timeout: 300)
 test('sim_losses', sim, args: ['--with', 'queues,losses', '--seconds', '10', '--seeds', '35-46'], suite: 'sim', timeout: 300)
 
 # Runs that have once failed: the seed, the profile and the features. They stay the same when mix.c changes.

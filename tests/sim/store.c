@@ -1,10 +1,10 @@
 /*
  * store.c - the store of a cluster (core/store/store.h), and its checks.
  *
- * All nodes share one store. It keeps what arrives, even if the sender has ended. It is slow, and
- * sometimes unavailable, full, or without a replica, and then it may lose the put.
- * A put may arrive a second time, later, because clients repeat a
- * put that was not answered. A drop may be lost.
+ * All members share one store, which clients use through their servers. It keeps what arrives, even
+ * if the sender has ended. It is slow, and sometimes unavailable, full, or without a replica, and
+ * then it may lose the put. A put may arrive a second time, later, because clients repeat a put
+ * that was not answered. A drop may be lost.
  *
  * The store must have everything that the newest state refers to, as it was pushed (jobs_check.c)
  * or written (values_check.c). Once the faults have stopped, it must have nothing else.

@@ -103,6 +103,7 @@ unit_tests = [
   ['node/client_rules', 'core', [], node_world],
   ['node/client_isolation', 'core', [], node_world],
   ['node/client_fetch', 'core', [], node_world],
+  ['node/client_uploads', 'core', [], node_world],
   ['node/client_gone', 'core', [], node_world],
   ['node/client_rights', 'core', [], node_world],
   ['node/client_values', 'core', [], node_world],

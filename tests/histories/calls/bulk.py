@@ -15,10 +15,6 @@ def bytes_of(name):
 class Bulk(Caller):
     pause_s = 0.15
 
-    @classmethod
-    def machines(cls, run):
-        return run.cluster.servers  # the bytes of a client go into the log
-
     def __init__(self, *arguments):
         super().__init__(*arguments)
         self.unread = []

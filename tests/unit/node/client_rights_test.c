@@ -507,6 +507,9 @@ static void try_frame(struct world *w, uint32_t kind)
 	case WIRE__FRAME__BODY_HEALTH:
 		send_frame(w, FRAME(HEALTH, Health, health, 3));
 		break;
+	case WIRE__FRAME__BODY_UPLOAD: /* client_uploads_test.c has more */
+		send_frame(w, FRAME(UPLOAD, Upload, upload, waiter->incarnation, 1));
+		break;
 	case WIRE__FRAME__BODY_DENIED:
 		send_frame(w, FRAME(DENIED, Denied, denied, 3));
 		break;
@@ -585,6 +588,7 @@ static void try_frame(struct world *w, uint32_t kind)
 	case WIRE__FRAME__BODY_FEED:
 	case WIRE__FRAME__BODY_FETCHED:
 	case WIRE__FRAME__BODY_LOOKED:
+	case WIRE__FRAME__BODY_UPLOADED:
 	case WIRE__FRAME__BODY_CHUNK_WANT:
 	case WIRE__FRAME__BODY_CHUNK_OFFER:
 	case WIRE__FRAME__BODY_SNAPSHOT_WANT:

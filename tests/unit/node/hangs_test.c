@@ -2,6 +2,7 @@
  * hangs_test.c - requests that hang are a problem on every node, and other waits are none.
  */
 #include "tests/unit/node/queue_node_fixture.h"
+#include "tests/unit/node/store_fixture.h"
 
 #include "include/coordfs/cache.h"
 #include "include/coordfs/problem.h"
@@ -77,10 +78,6 @@ static void put_silently(
 {
 }
 
-static void drop_silently(void *ctx, const struct store_key *key, uint32_t part)
-{
-}
-
 static const char *store_is_down(void *ctx)
 {
 	return "connection refused";
@@ -92,7 +89,8 @@ static void a_silent_store_is_named_until_the_cause_is_known(void **state)
 	struct one o;
 
 	w->boxes[2].env.store_put = put_silently;
-	w->boxes[2].env.store_drop = drop_silently;
+	w->boxes[2].env.store_drop = env_drop;
+	w->boxes[2].env.store_list = env_list;
 	push_begin(w, 2, "a message that is worth the way to the store", &o);
 	pass(w, REPORTED_MS);
 	assert_all_report(w, " for Redis");
