@@ -68,6 +68,9 @@ static void check_range(const redisReply *reply)
 	struct redis_range r;
 
 	ASSERT(!redis_master_parse(reply, r.addr) || identity_addr_valid(r.addr));
+	(void)redis_replica_parse(reply, r.addr); /* any offset is valid */
+	ASSERT(strcmp(r.addr, "?") == 0 || identity_addr_valid(r.addr));
+	ASSERT(redis_has_room(reply, 0) || !redis_has_room(reply, 1));
 	if (redis_range_parse(reply, FROM, &r)) {
 		ASSERT(r.first <= r.last);
 		ASSERT(r.last < REDIS_SLOTS);

@@ -10,17 +10,10 @@
 #include "daemon/net/redis/link.h"
 #include "daemon/net/redis/text.h"
 
-enum redis_op_kind {
-	REDIS_PUT,
-	REDIS_GET,
-	REDIS_DROP,
-	REDIS_PROBE, /* a put that was refused for lack of memory, repeated to learn of room */
-};
-
 enum redis_op_state {
 	REDIS_OP_WAITS, /* for its server, or until after_ms */
 	REDIS_OP_SENT,
-	REDIS_OP_COPIES, /* a put that its master has, and a replica should get */
+	REDIS_OP_COPIES, /* a put that its master has, and its replicas should get */
 	REDIS_OP_OVER,   /* a put about to be reported */
 	REDIS_OP_STATES_,
 };
@@ -36,6 +29,7 @@ struct redis_op {
 	bool busy;      /* a server has answered it with a temporary error, or not at all */
 	uint64_t after_ms;  /* WAITS: do not send before */
 	uint64_t copy;      /* COPIES: position in the order of puts */
+	uint64_t offset;    /* COPIES: a replica with this offset has it; 0: not known yet */
 	uint64_t missed_ms; /* of a get: when the server did not have the part; 0: not yet */
 	unsigned hops;      /* how many redirections were followed */
 	char *command;      /* owned: redisFreeCommand() */
@@ -48,7 +42,7 @@ struct redis_op {
 /* The known servers, and which of them has which keys. */
 struct redis_map {
 	struct redis_link *links; /* utlist; owned */
-	size_t n_links;           /* including Sentinels, and those being closed */
+	size_t n_links;           /* with Sentinels, absent replicas, and those being closed */
 	bool cluster;
 	bool known;                  /* of a cluster: the slot map was received */
 	struct redis_link **by_slot; /* owned: REDIS_SLOTS entries; NULL: no known server */
@@ -67,17 +61,18 @@ struct redis {
 	struct redis_trust *trust; /* owned; NULL: no TLS */
 	struct redis_map map;
 	struct redis_sentinel *sentinels; /* utlist; owned */
+	struct redis_link *absent;        /* utlist; owned: to replicas that fail */
+	struct redis_link_events absent_events;
 	uv_timer_t tick;
 	struct redis_op *ops[REDIS_OP_STATES_]; /* utlists, by state; owned */
 	struct redis_op *puts;                  /* uthash */
 	struct redis_op *gets;                  /* uthash */
 	size_t n_drops;
 	uint64_t last_copy;
-	uint64_t well_ms;       /* when all masters were last seen to serve */
-	struct redis_op *probe; /* borrowed; NULL: the store is not full */
-	bool down;              /* store.down was traced */
-	char trouble[256];      /* the last one of any server */
-	uint64_t checked_ms;    /* when all servers were last checked */
+	uint64_t well_ms;    /* when all masters were last seen to serve */
+	bool down;           /* store.down was traced */
+	char trouble[256];   /* the last one of any server */
+	uint64_t checked_ms; /* when all servers were last checked */
 	struct {
 		uint64_t cluster;
 		struct redis_link *link; /* borrowed: the server to list next; NULL: none */
@@ -86,6 +81,14 @@ struct redis {
 	void (*closed)(void *ctx);
 	void *closed_ctx;
 };
+
+/* --- redis/absent.c ------------------------------------------------------------------------- */
+
+/* Called whenever r->link_events has changed. */
+void redis_absent_renew(struct redis *r);
+void redis_absent_tick(struct redis *r);
+void redis_absent_check(struct redis *r);
+void redis_absent_close(struct redis *r);
 
 /* --- redis/map.c ---------------------------------------------------------------------------- */
 
@@ -113,9 +116,9 @@ void redis_map_up(struct redis *r, struct redis_link *l);
 
 /* --- redis/paired.c ------------------------------------------------------------------------- */
 
-/* Set l->paired if an earlier process has recorded that. */
+/* Set l->paired, and l->replicas if it has none, as they were recorded. */
 void redis_paired_load(const struct redis *r, struct redis_link *l);
-/* Record l->paired, if that is news. After a failure, the next call tries again. */
+/* Record both, if they have changed. After a failure, the next call tries again. */
 void redis_paired_save(const struct redis *r, struct redis_link *l);
 
 /* --- redis/sentinel.c ----------------------------------------------------------------------- */

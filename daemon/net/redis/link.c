@@ -53,6 +53,7 @@ static void settle(struct redis_link *l)
 		wire_buf_fini(&l->plain);
 		wire_buf_fini(&l->out);
 		wire_buf_fini(&l->writing);
+		redis_replicas_fini(&l->replicas);
 		free(l);
 		events->closed(events->ctx);
 	}
@@ -306,7 +307,9 @@ static void set_unsafe(struct redis_link *l, bool unsafe)
 	if (unsafe && !(l->unsafe && l->step == LINK_UP)) {
 		trace(l, TRACE_ERROR, "store.unsafe",
 			"a crash of this server loses what was acknowledged: set appendonly yes, "
-			"appendfsync always and no-appendfsync-on-rewrite no");
+			"appendfsync always and no-appendfsync-on-rewrite no with CONFIG SET, not "
+			"by "
+			"a restart: see 'coordctl explain store_unsafe'");
 	}
 	l->unsafe = unsafe;
 }
@@ -322,7 +325,7 @@ static void on_durability(void *arg, const redisReply *reply)
 	if (!l->shows_settings) {
 		trace(l, TRACE_WARN, "store.unknown",
 			"it does not tell its settings: make sure that it has appendonly yes "
-			"and appendfsync always");
+			"and appendfsync always, as 'coordctl explain store_unsafe' says");
 		return;
 	}
 	set_unsafe(
@@ -342,8 +345,9 @@ static void on_persistence(void *arg, const redisReply *reply)
 	}
 }
 
-/* Refuse a server whose maxmemory-policy may evict stored data, or is unknown. */
-static void on_policy(void *arg, const redisReply *reply)
+/* Refuse a server whose maxmemory-policy may evict stored data, or is unknown. Notice when a full
+ * server has room again. */
+static void on_memory(void *arg, const redisReply *reply)
 {
 	struct redis_link *l = arg;
 
@@ -357,7 +361,23 @@ static void on_policy(void *arg, const redisReply *reply)
 		redis_link_tell(l, TRACE_ERROR, "store.refused",
 			"its maxmemory-policy may evict stored data: set noeviction");
 		lose(l, NULL);
+	} else if (reply != NULL && reply->type == REDIS_REPLY_STRING &&
+		   redis_has_room(reply, l->lacks_bytes)) {
+		l->lacks_bytes = 0;
 	}
+}
+
+void redis_link_ask_memory(struct redis_link *l)
+{
+	redis_link_askf(l, on_memory, l, "INFO memory"); /* allowed where CONFIG is not */
+}
+
+static void on_server(void *arg, const redisReply *reply)
+{
+	struct redis_link *l = arg;
+
+	(void)snprintf(l->run_id, sizeof l->run_id, "%.40s",
+		reply != NULL ? redis_info_field(reply, "run_id") : "");
 }
 
 void redis_link_set_alone(struct redis_link *l)
@@ -391,7 +411,20 @@ static const char *wrong_role(const struct redis_link *l, const redisReply *repl
 		       : NULL;
 }
 
-static void on_role(void *arg, const redisReply *reply)
+static void take_replicas(struct redis_link *l, const redisReply *role)
+{
+	const bool died = redis_replicas_update(&l->replicas, role, uv_now(l->loop));
+
+	l->paired = l->paired || l->replicas.all != NULL;
+	if (!l->replicas.follow) {
+		redis_link_set_alone(l);
+	}
+	if (died && l->wanted == REDIS_WANTS_MASTER) { /* the name may lead to that replica */
+		lose(l, "a replica counts as dead: coordd looks for the master anew");
+	}
+}
+
+void redis_link_take_role(void *arg, const redisReply *reply)
 {
 	struct redis_link *l = arg;
 	const char *wrong;
@@ -406,10 +439,11 @@ static void on_role(void *arg, const redisReply *reply)
 		return;
 	}
 	l->replica = !has_role(reply, "master") || reply->elements < 3;
-	if (!l->replica && reply->element[2]->elements > 0) {
-		l->paired = true;
-	} else if (!l->replica) {
-		redis_link_set_alone(l);
+	if (l->replica || l->step == LINK_GREETS) {
+		redis_replicas_doubt(&l->replicas);
+	}
+	if (!l->replica) {
+		take_replicas(l, reply);
 	}
 	if (l->step == LINK_GREETS) {
 		l->step = LINK_UP;
@@ -424,12 +458,12 @@ static void on_role(void *arg, const redisReply *reply)
 
 void redis_link_ask_role(struct redis_link *l)
 {
-	redis_link_askf(l, on_role, l, "ROLE");
+	redis_link_askf(l, redis_link_take_role, l, "ROLE");
 }
 
 void redis_link_check(struct redis_link *l)
 {
-	redis_link_askf(l, on_policy, l, "INFO memory"); /* allowed where CONFIG is not */
+	redis_link_ask_memory(l);
 	if (l->step == LINK_GREETS || l->shows_settings) {
 		redis_link_askf(l, on_durability, l, "CONFIG GET *append*");
 	}
@@ -450,7 +484,10 @@ static void greet(struct redis_link *l)
 	} else if (password != NULL) {
 		redis_link_askf(l, on_password, l, "AUTH %s", password);
 	}
-	if (l->wanted == REDIS_WANTS_SENTINEL) {
+	if (l->wanted != REDIS_WANTS_SENTINEL) {
+		redis_link_askf(l, on_server, l, "INFO server");
+	}
+	if (l->wanted == REDIS_WANTS_SENTINEL || l->wanted == REDIS_WANTS_ROLE) {
 		redis_link_ask_role(l);
 		return;
 	}
@@ -602,7 +639,7 @@ void redis_link_move(struct redis_link *l, const char *addr)
 	lose(l, "another server is the master now");
 	(void)snprintf(l->addr, sizeof l->addr, "%s", addr); /* fits: the address was validated */
 	l->moved = true;
-	l->recorded = false;
+	l->replicas.recorded = false;
 	l->retry_ms = 0;
 }
 

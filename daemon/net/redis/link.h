@@ -20,6 +20,7 @@
 #include <uv.h>
 
 #include "include/coordfs/trace.h"
+#include "daemon/net/redis/replicas.h"
 #include "daemon/net/redis/tls.h"
 #include "core/raft/raft.h"
 #include "core/wire.h"
@@ -49,6 +50,14 @@ enum redis_wanted {
 	REDIS_WANTS_DATA, /* master or replica: it may be of a Redis Cluster */
 	REDIS_WANTS_MASTER,
 	REDIS_WANTS_SENTINEL,
+	REDIS_WANTS_ROLE, /* master or replica, with any settings: it gets no data */
+};
+
+enum redis_op_kind {
+	REDIS_PUT,
+	REDIS_GET,
+	REDIS_DROP,
+	REDIS_OP_KINDS_,
 };
 
 enum link_step {
@@ -77,12 +86,16 @@ struct redis_link {
 	bool replica;        /* its ROLE is not master: it takes no writes */
 	bool shows_settings; /* it has answered CONFIG GET, so it is asked again */
 	bool unsafe;         /* by these settings, a crash loses acknowledged data */
-	/* The server has had a replica. That one may take over at any time, so a put must reach a
-	 * replica before it is acknowledged. */
+	char run_id[41];     /* of the server's process; "": unknown */
+	/* The server has had a replica. That one may take over at any time, so a put must reach the
+	 * replicas before it is acknowledged. */
 	bool paired;
-	bool recorded;        /* paired.c has written that down */
-	uint64_t alone_ms;    /* uv_now(): since when it is paired, and no replica confirms; 0: one
-				 does */
+	struct redis_replicas replicas;
+	uint64_t alone_ms;    /* uv_now(): since when its replicas cannot confirm; 0: they can */
+	uint64_t lacks_bytes; /* it is full until it has so much room; 0: it is not full */
+	/* uv_now(), for each kind of request: the server has refused the last one, and gets the
+	 * next one then; 0: it has not (redis.c). */
+	uint64_t next_ms[REDIS_OP_KINDS_];
 	bool copies;          /* a WAIT for its replicas is pending (redis.c) */
 	uint64_t told_ms;     /* uv_now(): when store.busy was last traced (redis.c) */
 	char said[64];        /* beginning of the text that redis_link_tell() traced last */
@@ -122,9 +135,12 @@ void redis_link_ask(
 /* The same with the arguments of redisFormatCommand(). */
 void PRINTF_LIKE(4, 5) redis_link_askf(
 	struct redis_link *l, redis_reply_fn *fn, void *arg, const char *format, ...);
-/* No replica of the server confirms. Has no effect unless it is `paired`. */
+/* The replicas of the server cannot confirm. Has no effect unless it is `paired`. */
 void redis_link_set_alone(struct redis_link *l);
 void redis_link_ask_role(struct redis_link *l);
+/* Take a reply to ROLE, or NULL, for the link `arg`. The link may break. */
+void redis_link_take_role(void *arg, const redisReply *reply);
+void redis_link_ask_memory(struct redis_link *l);
 /* Ask for the role and the eviction policy, which can change at any time. The link breaks before
  * any later reply if the server is not fit for use. */
 void redis_link_check(struct redis_link *l);

@@ -28,6 +28,7 @@ static struct redis_link *link_to(struct redis *r, const char *addr)
 		return NULL;
 	}
 	l = redis_link_new(r->loop, &r->link_events, addr);
+	redis_paired_load(r, l);
 	DL_APPEND(r->map.links, l);
 	r->map.n_links++;
 	return l;
@@ -61,6 +62,7 @@ void redis_map_set_master(struct redis *r, const char *addr)
 {
 	if (r->map.links != NULL) {
 		redis_link_move(r->map.links, addr);
+		redis_paired_load(r, r->map.links);
 	} else {
 		link_to(r, addr)->wanted = REDIS_WANTS_MASTER;
 	}

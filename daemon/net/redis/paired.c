@@ -1,11 +1,14 @@
 /*
- * paired.c - remembers across restarts which masters have had a replica.
+ * paired.c - remembers across restarts which masters have had replicas, and which ones.
  *
- * A master whose replica has taken over looks like one that never had any. DIR/redis-replicated has
- * a line with the address of each. The operator removes the file to accept a single copy.
+ * A master whose replica has taken over looks like one that never had it. DIR/redis-replicated has
+ * a line "MASTER" for each, and a line "MASTER REPLICA" for each of its replicas. The operator
+ * removes the file to accept the copies that are left.
  */
 #include <limits.h>
+#include <utlist.h>
 
+#include "common/format.h"
 #include "common/textfile.h"
 #include "daemon/disk/identity.h"
 #include "daemon/net/redis/internal.h"
@@ -18,43 +21,57 @@ static void add_line(struct wire_buf *text, const char *line)
 	wire_buf_append(text, "\n", 1);
 }
 
-/* Does the file have `addr`? If not, all its lines are appended to `text`. */
-static bool is_listed(const struct redis *r, const char *addr, struct wire_buf *text)
+/* Append the lines of other masters to `others`, and add the replicas of `addr` to `set`. Does the
+ * file have `addr`? */
+static bool read_file(const struct redis *r, const char *addr, struct wire_buf *others,
+	struct redis_replicas *set)
 {
 	char path[PATH_MAX], err[1];
 	CLEANUP(textfile_fini) struct textfile f = {NAME, path, err, sizeof err};
+	const size_t len = strlen(addr);
 	const char *line;
+	bool found = false;
 
 	(void)snprintf(path, sizeof path, "%s/" NAME, r->o.dir);
 	if (textfile_read(&f, 0) < 0) {
 		return false;
 	}
-	while ((line = textfile_line(&f)) != NULL && strcmp(line, addr) != 0) {
-		add_line(text, line);
+	while ((line = textfile_line(&f)) != NULL) {
+		if (strcmp(line, addr) == 0) {
+			found = true;
+		} else if (strncmp(line, addr, len) != 0 || line[len] != ' ') {
+			add_line(others, line);
+		} else if (set != NULL) {
+			(void)redis_replicas_add(set, line + len + 1); /* ROLE tells the rest */
+		}
 	}
-	return line != NULL;
+	return found;
 }
 
 void redis_paired_load(const struct redis *r, struct redis_link *l)
 {
-	CLEANUP(wire_buf_fini) struct wire_buf text = {0};
+	CLEANUP(wire_buf_fini) struct wire_buf others = {0};
 
-	l->paired = l->paired || is_listed(r, l->addr, &text);
+	if (read_file(r, l->addr, &others, l->replicas.all == NULL ? &l->replicas : NULL)) {
+		l->paired = true;
+	}
 }
 
 void redis_paired_save(const struct redis *r, struct redis_link *l)
 {
 	CLEANUP(wire_buf_fini) struct wire_buf text = {0};
+	const struct redis_replica *replica;
 	char err[1];
 
-	if (!l->paired || l->recorded) {
+	if (!l->paired || l->replicas.recorded) {
 		return;
 	}
-	l->recorded = is_listed(r, l->addr, &text);
-	if (!l->recorded) {
-		add_line(&text, l->addr);
-		wire_buf_append(&text, "", 1);
-		l->recorded = identity_store_text(r->o.dir, NAME, (const char *)text.data, err,
-				      sizeof err) == 0;
+	(void)read_file(r, l->addr, &text, NULL); /* its lines are replaced */
+	add_line(&text, l->addr);
+	LL_FOREACH (l->replicas.all, replica) {
+		add_line(&text, FORMAT(2 * RAFT_ADDR_MAX, "%s %s", l->addr, replica->addr));
 	}
+	wire_buf_append(&text, "", 1);
+	l->replicas.recorded =
+		identity_store_text(r->o.dir, NAME, (const char *)text.data, err, sizeof err) == 0;
 }

@@ -2,7 +2,7 @@
  * redis.c - requests to the store, until they are answered: see redis.h.
  *
  *   WAITS --its server is up--> SENT --answered--> reported, freed
- *     ^                          | \--a put--> COPIES --a replica has it, or none confirms--> OVER
+ *     ^                          | \--a put--> COPIES --all replicas have it, or one fails--> OVER
  *     +-- broken, moved, busy ---+                |                                            |
  *     ^                                           |                                        reported
  *     +----------------- broken ------------------+
@@ -23,13 +23,11 @@
 #define CHECK_MS 1000
 /* Trouble that lasts so long is reported. Arbitrary: a failover takes some seconds. */
 #define DOWN_MS 3000
-/* Between two attempts to find room in a full store. Arbitrary. */
-#define PROBE_MS 250
-/* How long a server waits for a replica before it answers that none has the data. Later commands on
- * the same connection wait as well. This decides only where bytes go, not whether they are safe. */
-#define COPY_MS 1000
-/* The same after no replica has confirmed. */
-#define COPY_AGAIN_MS 100
+/* A full server has room again when it could take the refused put twice, and at least this. With
+ * less, each next value would be accepted, and then go into the log. */
+#define ROOM_BYTES (1u << 20)
+/* How long one WAIT takes at most. Later commands on the same connection wait as well. */
+#define COPY_MS 100
 /* Further drops are ignored, and the sweep (core/store/sweep.c) deletes those things later.
  * Arbitrary. */
 #define DROPS_MAX 65536u
@@ -73,8 +71,6 @@ static void unlist(struct redis_op *op)
 		HASH_DEL(r->puts, op);
 	} else if (op->kind == REDIS_GET) {
 		HASH_DEL(r->gets, op);
-	} else if (op->kind == REDIS_PROBE) {
-		r->probe = NULL;
 	} else {
 		r->n_drops--;
 	}
@@ -103,32 +99,12 @@ static void wait_for(struct redis_op *op, uint64_t ms)
 	move(op, REDIS_OP_WAITS);
 }
 
-/* The store has room again. Nothing refers to the bytes of the probe. */
-static void probe_ends(struct redis *r)
-{
-	const struct store_key key = r->probe->key;
-
-	forget(r->probe);
-	redis_drop(r, &key, STORE_ALL_PARTS);
-}
-
 static void put_ends(struct redis_op *op, enum status st)
 {
 	const struct stored_thing thing = op->key.thing;
 	struct redis *r = op->redis;
 
-	if (st == ST_NO_SPACE && r->probe == NULL) {
-		HASH_DEL(r->puts, op);
-		op->kind = REDIS_PROBE;
-		op->busy = false;
-		r->probe = op;
-		wait_for(op, PROBE_MS);
-	} else {
-		op_free(op);
-	}
-	if (st == ST_OK && r->probe != NULL) {
-		probe_ends(r);
-	}
+	op_free(op);
 	r->events.put(r->events.ctx, &thing, st);
 }
 
@@ -143,12 +119,25 @@ static void send_to(struct redis_op *op, struct redis_link *l)
 	redis_link_ask(l, op->command, op->len, on_reply, op);
 }
 
+/* A server that refuses a kind of request gets one of them in BUSY_MS, however many wait. */
+static bool takes_turn(struct redis_link *l, const struct redis_op *op)
+{
+	uint64_t *next_ms = &l->next_ms[op->kind];
+
+	if (uv_now(l->loop) < *next_ms) {
+		return false;
+	}
+	*next_ms = *next_ms != 0 ? uv_now(l->loop) + BUSY_MS : 0;
+	return true;
+}
+
 static void start(struct redis_op *op)
 {
 	struct redis_link *l = redis_map_find(op->redis, op->slot);
 
 	if (l == NULL ||
-		(op->missed_ms != 0 && !redis_sentinels_confirm(op->redis, op->missed_ms))) {
+		(op->missed_ms != 0 && !redis_sentinels_confirm(op->redis, op->missed_ms)) ||
+		!takes_turn(l, op)) {
 		return;
 	}
 	if (op->missed_ms != 0) {
@@ -181,7 +170,8 @@ static void tell_busy(struct redis *r, struct redis_link *l, const char *text);
 struct copies_question {
 	struct redis *redis;
 	struct redis_link *link;
-	uint64_t last; /* the last put that the question covers */
+	uint64_t last;   /* the last put that the question covers */
+	long long count; /* of the replicas that have them; -1: WAIT has failed */
 };
 
 /* Send the unconfirmed puts of `l` again: the server may have lost them with a failover. */
@@ -212,27 +202,60 @@ static void copies_end(struct redis *r, const struct redis_link *l, uint64_t las
 	}
 }
 
+static void on_waited(void *arg, const redisReply *reply)
+{
+	struct copies_question *q = arg;
+
+	q->count = reply != NULL && reply->type == REDIS_REPLY_INTEGER ? reply->integer : -1;
+	if (reply != NULL && reply->type == REDIS_REPLY_ERROR) { /* a replica, or it forbids WAIT */
+		tell_busy(q->redis, q->link, reply->str);
+		redis_map_doubt(q->redis);
+	}
+}
+
+/* The last put that all replicas have by their offsets. A replica that is always a little behind
+ * never satisfies a WAIT, which asks for the newest write. */
+static uint64_t last_confirmed(const struct redis *r, const struct redis_link *l)
+{
+	struct redis_op *op;
+	uint64_t last = 0;
+
+	DL_FOREACH (r->ops[REDIS_OP_COPIES], op) {
+		if (op->link != l) {
+			continue;
+		}
+		op->offset = op->offset != 0 ? op->offset : l->replicas.master_offset;
+		if (op->offset != 0 && op->offset <= l->replicas.confirmed) {
+			last = op->copy;
+		}
+	}
+	return last;
+}
+
+/* WAIT only counts replicas. This reply to the ROLE behind it tells whether they are the right
+ * ones: any replica that has confirmed is among the needed ones now. */
 static void on_copied(void *arg, const redisReply *reply)
 {
 	const struct copies_question q = *(struct copies_question *)arg;
+	struct redis_link *l = q.link;
 
 	free(arg);
-	q.link->copies = false;
-	if (reply == NULL) {
+	l->copies = false;
+	redis_link_take_role(l, reply);
+	if (l->step != LINK_UP) {
 		return; /* on_down() handles it */
 	}
-	if (reply->type == REDIS_REPLY_ERROR) { /* it has become a replica, or forbids WAIT */
-		tell_busy(q.redis, q.link, reply->str);
-		redis_map_doubt(q.redis);
-	}
-	if (reply->type == REDIS_REPLY_INTEGER && reply->integer > 0) {
-		q.link->alone_ms = 0;
-		copies_end(q.redis, q.link, q.last, ST_OK);
+	redis_paired_save(q.redis, l);
+	if (q.count < 0 || l->replica || !l->replicas.follow) {
+		redis_link_set_alone(l);
+		copies_end(q.redis, l, q.last, ST_BUSY);
 	} else {
-		redis_link_set_alone(q.link);
-		copies_end(q.redis, q.link, q.last, ST_BUSY);
+		const bool all = (size_t)q.count >= l->replicas.needed;
+
+		l->alone_ms = 0;
+		copies_end(q.redis, l, all ? q.last : last_confirmed(q.redis, l), ST_OK);
 	}
-	copy(q.link, q.redis);
+	copy(l, q.redis);
 }
 
 static void ask_for_copies(struct redis_link *l, struct redis *r)
@@ -244,8 +267,9 @@ static void ask_for_copies(struct redis_link *l, struct redis *r)
 	}
 	l->copies = true;
 	q = xcalloc(1, sizeof *q);
-	*q = (struct copies_question){r, l, r->last_copy};
-	redis_link_askf(l, on_copied, q, "WAIT 1 %d", l->alone_ms != 0 ? COPY_AGAIN_MS : COPY_MS);
+	*q = (struct copies_question){.redis = r, .link = l, .last = r->last_copy};
+	redis_link_askf(l, on_waited, q, "WAIT %d %d", (int)MAX(l->replicas.needed, 1), COPY_MS);
+	redis_link_askf(l, on_copied, q, "ROLE");
 }
 
 /* Ask with one WAIT for all puts that are waiting for a replica of `l`. */
@@ -259,7 +283,7 @@ static void copy(struct redis_link *l, struct redis *r)
 	}
 }
 
-/* A master that is alone gets no puts, so only this notices that a replica confirms again. */
+/* A master that is alone gets no puts, so only this notices that its replicas confirm again. */
 static void check_replicas(struct redis *r)
 {
 	struct redis_link *l;
@@ -343,11 +367,13 @@ static void refused(struct redis_op *op, const char *text)
 		redis_start_waiting(r);
 		return;
 	}
-	if (op->kind == REDIS_PROBE) {
-		op->busy = false;
-		wait_for(op, PROBE_MS);
+	if (strncmp(text, "OOM ", 4) == 0 && op->kind == REDIS_PUT) {
+		op->link->next_ms[REDIS_PUT] = 0; /* this put is not repeated */
+		op->link->lacks_bytes = MAX(2 * op->len, ROOM_BYTES);
+		put_ends(op, ST_NO_SPACE);
 		return;
 	}
+	op->link->next_ms[op->kind] = uv_now(r->loop) + BUSY_MS;
 	if (strncmp(text, "NOREPLICAS ", 11) == 0 && op->link->paired) { /* min-replicas-to-write */
 		redis_link_set_alone(op->link);
 		if (op->kind == REDIS_PUT) {
@@ -358,13 +384,11 @@ static void refused(struct redis_op *op, const char *text)
 		}
 		return;
 	}
-	if (strncmp(text, "OOM ", 4) == 0 && op->kind == REDIS_PUT) {
-		put_ends(op, ST_NO_SPACE);
-		return;
-	}
 	tell_busy(r, op->link, text);
-	redis_map_doubt(r); /* an error such as READONLY, CLUSTERDOWN or LOADING */
-	redis_link_ask_role(op->link);
+	redis_map_doubt(r);                /* an error such as READONLY, CLUSTERDOWN or LOADING */
+	if (op->link->questions == NULL) { /* once for a run of errors */
+		redis_link_ask_role(op->link);
+	}
 	op->busy = true;
 	wait_for(op, BUSY_MS);
 }
@@ -408,6 +432,9 @@ static void on_reply(void *arg, const redisReply *reply)
 {
 	struct redis_op *op = arg;
 
+	if (reply != NULL && reply->type != REDIS_REPLY_ERROR) {
+		op->link->next_ms[op->kind] = 0;
+	}
 	if (op->forgotten) {
 		op_free(op);
 	} else if (reply == NULL) {
@@ -419,16 +446,24 @@ static void on_reply(void *arg, const redisReply *reply)
 		got(op, reply);
 	} else if (op->kind == REDIS_DROP) {
 		op_free(op);
-	} else if (op->kind == REDIS_PROBE) {
-		wait_for(op, 0); /* no reply is awaited any more */
-		probe_ends(op->redis);
 	} else if (!op->link->paired) {
 		put_ends(op, ST_OK);
 	} else {
 		op->copy = ++op->redis->last_copy;
+		op->offset = 0;
 		move(op, REDIS_OP_COPIES);
 		copy(op->link, op->redis);
 	}
+}
+
+static struct redis_link *full_master(const struct redis *r)
+{
+	struct redis_link *l = r->map.links;
+
+	while (l != NULL && (l->lacks_bytes == 0 || l->step != LINK_UP || l->replica)) {
+		l = l->next;
+	}
+	return l;
 }
 
 const char *redis_fault(const struct redis *r)
@@ -436,8 +471,9 @@ const char *redis_fault(const struct redis *r)
 	if (r->down) {
 		return r->trouble;
 	}
-	return r->probe != NULL ? "it is full: raise its maxmemory, or remove messages and values"
-				: NULL;
+	return full_master(r) != NULL
+		       ? "it is full: raise its maxmemory, or remove messages and values"
+		       : NULL;
 }
 
 enum store_state redis_state(const struct redis *r)
@@ -448,7 +484,7 @@ enum store_state redis_state(const struct redis *r)
 	if (r->down) {
 		return STORE_AWAY;
 	}
-	return r->probe != NULL ? STORE_FULL : STORE_READY;
+	return full_master(r) != NULL ? STORE_FULL : STORE_READY;
 }
 
 const char *redis_unreplicated_server(const struct redis *r)
@@ -615,7 +651,6 @@ static void on_up(void *ctx, struct redis_link *l)
 {
 	struct redis *r = ctx;
 
-	redis_paired_load(r, l);
 	redis_paired_save(r, l);
 	redis_map_up(r, l);
 	redis_start_waiting(r);
@@ -643,7 +678,8 @@ static void check_health(struct redis *r)
 {
 	uint64_t now_ms = uv_now(r->loop);
 
-	if (redis_map_is_whole(r) && !has_busy(r)) {
+	/* The time before the first check was the start of the node, which can be slow. */
+	if (r->well_ms == 0 || (redis_map_is_whole(r) && !has_busy(r))) {
 		if (r->down) {
 			TRACE(&r->o.trace, TRACE_INFO, "store.ok", "store=%s", r->url.shown);
 		}
@@ -659,13 +695,19 @@ static void check_health(struct redis *r)
 static void on_tick(uv_timer_t *timer)
 {
 	struct redis *r = timer->data;
+	struct redis_link *full = full_master(r);
 
+	if (full != NULL && full->questions == NULL) {
+		redis_link_ask_memory(full);
+	}
 	redis_sentinels_tick(r);
 	redis_map_tick(r);
+	redis_absent_tick(r);
 	if (uv_now(r->loop) >= r->checked_ms + CHECK_MS) {
 		r->checked_ms = uv_now(r->loop);
 		check_health(r);
 		redis_map_check(r);
+		redis_absent_check(r);
 		check_replicas(r);
 	}
 	redis_start_waiting(r);
@@ -695,6 +737,7 @@ static void set_login(struct redis *r, const char *password)
 {
 	r->link_events.user = r->url.user[0] != '\0' ? r->url.user : r->o.user;
 	r->link_events.password = r->url.password[0] != '\0' ? r->url.password : password;
+	redis_absent_renew(r);
 }
 
 struct redis *redis_open(
@@ -703,7 +746,6 @@ struct redis *redis_open(
 	struct redis *r = xcalloc(1, sizeof *r);
 
 	r->loop = loop;
-	r->well_ms = uv_now(loop);
 	(void)snprintf(r->trouble, sizeof r->trouble, "no master is known");
 	r->o = *o;
 	r->events = *events;
@@ -744,6 +786,7 @@ void redis_close(struct redis *r, void (*closed)(void *ctx), void *ctx)
 	r->closed_ctx = ctx;
 	r->map.n_links++; /* count the timer as one more handle to close */
 	redis_sentinels_close(r);
+	redis_absent_close(r);
 	redis_map_close(r);
 	free_all(&r->ops[REDIS_OP_WAITS]);
 	free_all(&r->ops[REDIS_OP_COPIES]);

@@ -7,16 +7,15 @@
  * key is never used again.
  *
  * A put is answered when its server has it on disk (appendfsync always: Redis answers after the
- * sync) and, if that server has replicas, when one of them has it too. So acknowledged data
- * survives a failover to that replica. If there are several replicas, one without the data may take
- * over: Redis prefers the replica that has received most, but only among those that it reaches. A
- * master that has had a replica is never trusted alone, because that replica may have taken over:
- * its puts fail with ST_BUSY until a replica confirms again.
+ * sync) and each replica that may take over has it too. The put waits while they make progress.
+ * While one of them does not, it may have taken over, and puts fail with ST_BUSY.
  *
  *   redis.c        requests, until they are answered
  *   redis/map.c    which server has which keys
  *   redis/sentinel.c  which server is the master, by the word of Sentinels
- *   redis/paired.c which masters have had a replica
+ *   redis/replicas.c  which replicas must have a put
+ *   redis/absent.c whether a replica that fails was promoted
+ *   redis/paired.c the replicas, across restarts
  *   redis/link.c   one connection
  *   redis/tls.c    its encryption
  *   redis/text.c   keys, slots, addresses
@@ -65,7 +64,7 @@ void redis_drop(struct redis *r, const struct store_key *key, uint32_t part);
 void redis_list(struct redis *r, uint64_t cluster, bool first);
 const char *redis_fault(const struct redis *r);
 enum store_state redis_state(const struct redis *r);
-/* The address of a master for which no replica has confirmed for a while, borrowed. NULL: none. */
+/* The address of a master whose replicas have not confirmed for a while, borrowed. NULL: none. */
 const char *redis_unreplicated_server(const struct redis *r);
 /* The address of a server that would lose acknowledged data in a crash, borrowed. NULL: none. */
 const char *redis_unsafe_server(const struct redis *r);

@@ -165,16 +165,54 @@ bool redis_range_parse(const redisReply *reply, const char *from, struct redis_r
 	return server_parse(reply->element[2], from, ret_range->addr);
 }
 
-bool redis_master_parse(const redisReply *reply, char ret_addr[RAFT_ADDR_MAX])
+/* Parse a list of `n` elements that begins with a host and a port, both as strings. */
+static bool host_and_port_parse(const redisReply *reply, size_t n, char ret_addr[RAFT_ADDR_MAX])
 {
 	char text[RAFT_ADDR_MAX];
 
-	return reply->type == REDIS_REPLY_ARRAY && reply->elements == 2 &&
+	return reply->type == REDIS_REPLY_ARRAY && reply->elements == n &&
 	       reply->element[0]->type == REDIS_REPLY_STRING &&
 	       reply->element[1]->type == REDIS_REPLY_STRING &&
 	       snprintf(text, sizeof text, "%s:%s", reply->element[0]->str,
 		       reply->element[1]->str) < (int)sizeof text &&
 	       take_addr(text, ret_addr) && identity_addr_valid(ret_addr);
+}
+
+bool redis_master_parse(const redisReply *reply, char ret_addr[RAFT_ADDR_MAX])
+{
+	return host_and_port_parse(reply, 2, ret_addr);
+}
+
+uint64_t redis_replica_parse(const redisReply *reply, char ret_addr[RAFT_ADDR_MAX])
+{
+	if (!host_and_port_parse(reply, 3, ret_addr)) {
+		(void)snprintf(ret_addr, RAFT_ADDR_MAX, "?");
+	}
+	return reply->elements == 3 && reply->element[2]->type == REDIS_REPLY_STRING
+		       ? strtoull(reply->element[2]->str, NULL, 10)
+		       : 0;
+}
+
+const char *redis_info_field(const redisReply *info, const char *name)
+{
+	const char *at = info->type == REDIS_REPLY_STRING ? info->str : "";
+	const size_t len = strlen(name);
+
+	while (*at != '\0' && (strncmp(at, name, len) != 0 || at[len] != ':')) {
+		at += strcspn(at, "\n");
+		at += *at != '\0';
+	}
+	return *at != '\0' ? at + len + 1 : at;
+}
+
+bool redis_has_room(const redisReply *info, uint64_t bytes)
+{
+	const uint64_t most = strtoull(redis_info_field(info, "maxmemory"), NULL, 10);
+	const uint64_t used = strtoull(redis_info_field(info, "used_memory"), NULL, 10);
+	const uint64_t uncounted =
+		strtoull(redis_info_field(info, "mem_not_counted_for_evict"), NULL, 10);
+
+	return most == 0 || used - MIN(used, uncounted) <= most - MIN(bytes, most / 4);
 }
 
 static bool skip(const char **at, const char *text)

@@ -56,6 +56,15 @@ bool redis_range_parse(const redisReply *reply, const char *from, struct redis_r
 /* Parse the reply to SENTINEL get-master-addr-by-name. false: it has no address. */
 bool redis_master_parse(const redisReply *reply, char ret_addr[RAFT_ADDR_MAX]);
 
+/* Parse a replica in a master's reply to ROLE, and return its offset. An address that is not valid
+ * becomes "?". */
+uint64_t redis_replica_parse(const redisReply *reply, char ret_addr[RAFT_ADDR_MAX]);
+
+/* The rest of a reply to INFO, from the value of this field on; "": it has no such field. */
+const char *redis_info_field(const redisReply *info, const char *name);
+/* By this reply to INFO memory, are `bytes` free, or a quarter of maxmemory? */
+bool redis_has_room(const redisReply *info, uint64_t bytes);
+
 #define REDIS_SEEDS_MAX 64
 
 struct redis_url {

@@ -23,8 +23,10 @@
 #define SERVERS 5
 #define PUTS_MAX 64
 #define ALONE "*3\r\n$6\r\nmaster\r\n:7\r\n*0\r\n"
-#define WITH_A_REPLICA                                                                             \
-	"*3\r\n$6\r\nmaster\r\n:7\r\n*1\r\n*3\r\n$1\r\na\r\n$4\r\n7001\r\n$1\r\n7\r\n"
+/* The master is at offset 7. Port 0 is not valid, so nothing connects to these replicas. */
+#define MASTER_OF(count) "*3\r\n$6\r\nmaster\r\n:7\r\n*" #count "\r\n"
+#define REPLICA_AT(offset) "*3\r\n$1\r\na\r\n$1\r\n0\r\n$1\r\n" #offset "\r\n"
+#define WITH_A_REPLICA MASTER_OF(1) REPLICA_AT(7)
 #define A_SENTINEL "*2\r\n$8\r\nsentinel\r\n*0\r\n"
 #define A_REPLICA "*5\r\n$5\r\nslave\r\n$1\r\na\r\n:7001\r\n$9\r\nconnected\r\n:7\r\n"
 
@@ -397,11 +399,12 @@ static void a_master_that_had_a_replica_is_never_trusted_alone(void **state)
 	struct fixture *f = *state;
 	struct server *s = &f->servers[0];
 
-	says(s, "ROLE", WITH_A_REPLICA); /* which is silent */
+	says(s, "ROLE", MASTER_OF(1) REPLICA_AT(6)); /* which is silent */
 	use(f, 1);
 	put(f, 1);
 	AWAIT(f, f->refusal == ST_BUSY);
 	assert_int_equal(redis_state(f->redis), STORE_UNREPLICATED);
+	says(s, "ROLE", WITH_A_REPLICA);
 	says(s, "WAIT", ":1\r\n");
 	AWAIT(f, redis_state(f->redis) == STORE_READY);
 
@@ -431,19 +434,75 @@ static void a_master_that_demands_its_replica_holds_up_no_put(void **state)
 	AWAIT(f, f->refusal == ST_BUSY);
 }
 
-static void a_server_is_full_until_it_takes_the_refused_bytes(void **state)
+static void await_answers(struct fixture *f, const char *word, size_t count)
+{
+	const size_t before = asked(&f->servers[0], word);
+
+	AWAIT(f, asked(&f->servers[0], word) >= before + count);
+}
+
+/* WAIT never counts the slow one, because the master has newer writes by then. */
+static void a_put_waits_for_the_slower_replica(void **state)
+{
+	struct fixture *f = *state;
+	struct server *s = &f->servers[0];
+
+	says(s, "ROLE", MASTER_OF(2) REPLICA_AT(7) REPLICA_AT(5));
+	says(s, "WAIT", ":1\r\n");
+	use(f, 1);
+	put(f, 1);
+	await_answers(f, "WAIT", 2);
+	says(s, "ROLE", MASTER_OF(2) REPLICA_AT(7) REPLICA_AT(6));
+	await_answers(f, "WAIT", 2);
+	assert_int_equal(f->n_put[1], 0);
+	says(s, "ROLE", "*3\r\n$6\r\nmaster\r\n:9\r\n*2\r\n" REPLICA_AT(9) REPLICA_AT(7));
+	AWAIT(f, f->n_put[1] == 1);
+	assert_int_equal(f->refusal, ST_OK);
+}
+
+/* A small put that fits does not mean that the next value does. */
+static void a_server_is_full_until_it_has_room(void **state)
 {
 	struct fixture *f = *state;
 	struct server *s = &f->servers[0];
 
 	says(s, "HSET", "-OOM command not allowed\r\n");
+	says(s, "INFO", "$38\r\nused_memory:8900000\r\nmaxmemory:9000000\r\n");
 	use(f, 1);
 	put(f, 1);
-	AWAIT(f, f->refusal == ST_NO_SPACE && asked(s, "HSET") >= 3);
-	assert_int_equal(redis_state(f->redis), STORE_FULL);
+	AWAIT(f, f->refusal == ST_NO_SPACE);
 	says(s, "HSET", ":1\r\n");
-	AWAIT(f, redis_state(f->redis) == STORE_READY && asked(s, "UNLINK") == 1);
-	assert_int_equal(f->n_put[1], 0);
+	put(f, 2);
+	AWAIT(f, f->n_put[2] == 1);
+	await_answers(f, "INFO", 3);
+	assert_int_equal(redis_state(f->redis), STORE_FULL);
+	says(s, "INFO", "$38\r\nused_memory:7000000\r\nmaxmemory:9000000\r\n");
+	AWAIT(f, redis_state(f->redis) == STORE_READY);
+	assert_int_equal(asked(s, "HSET"), 2);
+}
+
+static void a_server_that_refuses_is_asked_ten_times_a_second(void **state)
+{
+	struct fixture *f = *state;
+	struct server *s = &f->servers[0];
+	const uint64_t began_ms = uv_now(&f->loop);
+	const size_t drops = 1000;
+
+	says(s, "UNLINK", "-MISCONF Errors writing to the AOF file\r\n");
+	says(s, "HGET", "$1\r\nx\r\n");
+	use(f, 1);
+	for (uint64_t i = 0; i < drops; i++) {
+		const struct store_key key = key_of(PUTS_MAX + i);
+
+		redis_drop(f->redis, &key, STORE_ALL_PARTS);
+	}
+	await_answers(f, "UNLINK", drops + 5);
+	get(f, 1);
+	AWAIT(f, f->n_found == 1);
+	assert_in_range(asked(s, "UNLINK") - drops, 5, (uv_now(&f->loop) - began_ms) / 100);
+	assert_in_range(asked(s, "ROLE"), 1, drops / 2);
+	says(s, "UNLINK", ":1\r\n");
+	await_answers(f, "UNLINK", drops - 1);
 }
 
 /* As during FAILOVER or CLIENT PAUSE WRITE. */
@@ -731,7 +790,7 @@ static void many_who_wait_for_one_server_are_one_line_in_the_log(void **state)
 	for (uint64_t i = 1; i < PUTS_MAX; i++) {
 		put(f, i);
 	}
-	AWAIT(f, asked(s, "HSET") >= 3 * PUTS_MAX);
+	AWAIT(f, asked(s, "HSET") >= PUTS_MAX + 3);
 	assert_in_range(traces(f, "store.busy"), 1, 3);
 	says(s, "HSET", ":1\r\n");
 	AWAIT(f, f->n_put[1] == 1 && f->n_put[PUTS_MAX - 1] == 1);
@@ -745,7 +804,11 @@ int main(void)
 		cmocka_unit_test_setup_teardown(
 			a_master_that_demands_its_replica_holds_up_no_put, setup, teardown),
 		cmocka_unit_test_setup_teardown(
-			a_server_is_full_until_it_takes_the_refused_bytes, setup, teardown),
+			a_server_is_full_until_it_has_room, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+			a_put_waits_for_the_slower_replica, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+			a_server_that_refuses_is_asked_ten_times_a_second, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 			a_missing_append_only_file_is_seen_without_config, setup, teardown),
 		cmocka_unit_test_setup_teardown(
