@@ -44,6 +44,7 @@ core_sources += files(  'base/lease_label.c',
 core_sources += files('base/heap.c', 'base/watch.c', 'cache/recent.c', 'queues/watches.c')
 core_sources += files('node/rebuild.c', 'node/repair.c', 'node/scrub.c', 'node/snapshot_fetch.c', 'node/stall.c')
 core_sources += files('store/remote.c', 'store/store.c', 'store/sweep.c', 'store/upload.c')
+core_sources += files('store/bypassed.c', 'store/route.c')
 core_sources += files('reports/events.c', 'reports/keys.c', 'reports/metrics.c', 'reports/news.c',
   'reports/past.c', 'reports/problems.c', 'reports/reach.c', 'reports/report.c', 'reports/took.c')
 core_sources += files('queues/queue_waits.c', 'reports/hangs.c')

@@ -52,12 +52,12 @@ struct store_key {
 	struct stored_thing thing;
 };
 
-/* What becomes of new bytes that are meant for the store. */
+/* What is known of the store. core/store/route.h decides what follows for new bytes. */
 enum store_state {
 	STORE_READY,
-	STORE_FULL,         /* they are refused */
-	STORE_AWAY,         /* those of values go into the log, and pushes wait */
-	STORE_UNREPLICATED, /* they go into the log, because a failover would lose them */
+	STORE_FULL,
+	STORE_AWAY,
+	STORE_UNREPLICATED, /* a failover would lose new bytes */
 };
 
 struct env {
@@ -137,8 +137,8 @@ struct env {
 
 	/* --- the store (core/store/store.h); all of them NULL: there is none --- */
 	/* Store a thing, which is copied. node_store_put_done() follows, however late, when it is
-	 * durable, or with ST_NO_SPACE if the store is full, or with ST_BUSY if no replica has
-	 * confirmed it. */
+	 * durable, or with ST_NO_SPACE if the store is full, or with ST_BUSY if a replica does
+	 * not confirm it. */
 	void (*store_put)(
 		void *ctx, const struct store_key *key, const struct core_bytes *parts, size_t n);
 	/* Fetch one part. node_store_got() follows with this request number, when the store can be

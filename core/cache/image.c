@@ -6,8 +6,7 @@
  * several that main memory assembles and applies at once (core/state/values/value.h). An image
  * that changes meanwhile is written back again. With a store, the bytes of a command go there
  * first, and it is submitted when they are durable. base/command.c submits the commands, and
- * passes their results to landed(). Bytes that the store does not take go into the log: programs
- * may have read them already, and all later changes of this node would wait behind them.
+ * passes their results to landed(). core/store/route.h says when bytes go into the log instead.
  *
  *   no image --change--> waits --half of `writeback`, sync, eviction--> sent ---applied--> no image
  *                          ^                                              |
@@ -32,6 +31,7 @@
 #include <utlist.h>
 
 #include "core/cache/internal.h"
+#include "core/store/route.h"
 #include "core/store/store.h"
 #include "core/plant.h"
 #include "core/state/values/data.h"
@@ -417,18 +417,66 @@ static uint32_t format_of_mark(const struct core_maker *mark)
 	return mark->session != 0 ? WIRE_FORMAT_EPHEMERAL : 0;
 }
 
-static bool goes_to_store(const struct node *n, const struct cache_image *im, size_t bytes)
+/* Ask for the route of a command's bytes, which is the store or the log. */
+static bool goes_to_store(
+	const struct node *n, const struct cache_image *im, bool bulk, enum status failure)
 {
-	return !im->in_log && store_takes(n, 1, bytes) && store_state(n) == STORE_READY &&
-	       store_takes_value(
-		       n, state_value(n->state, im->is.file), core_data_size(im->flight.data));
+	const struct store_facts facts = {.kind = BYTES_OF_WRITE_BACK,
+		.bulk = bulk,
+		.urgent = im->in_log || n->stopping,
+		.state = store_state(n),
+		.failure = failure};
+
+	return store_route(&facts) == TO_STORE;
+}
+
+static void pack_load(struct cache_load *l, const Wire__Command *command)
+{
+	free(l->packed);
+	l->len = wire__command__get_packed_size(command);
+	l->packed = xmalloc(l->len);
+	(void)wire__command__pack(command, l->packed); /* returns l->len */
+}
+
+/* Give up the put, and take its bytes into the command. The other commands of the flight keep
+ * their bytes in the store: otherwise a full store would seem to have room again. */
+static void bypass_store(struct node *n, struct cache_load *l)
+{
+	Wire__Command *command = unpack_with_bytes(l);
+
+	pack_load(l, command);
+	wire__command__free_unpacked(command, NULL);
+	HASH_DEL(n->caches->loads, l);
+	store_drop_thing(n, &l->stored);
+	l->stored = (struct stored_thing){0};
+	l->ready = true;
+}
+
+/* Ask again for the route of the commands that wait for the store. */
+static void reroute(struct node *n, struct cache_image *im)
+{
+	struct cache_load *l;
+
+	if (im->loads == NULL || goes_to_store(n, im, true, ST_OK)) {
+		return;
+	}
+	DL_FOREACH (im->loads, l) {
+		if (!l->ready) {
+			bypass_store(n, l);
+		}
+	}
+	submit_loads(n, im);
+	line_queue(n, im->line); /* a change of its name may wait for this */
 }
 
 static void make_load(struct node *n, struct cache_image *im, struct load *load, size_t bytes)
 {
 	struct cache_load *l = xcalloc(1, sizeof *l);
 	Wire__Command command = WIRE__COMMAND__INIT;
-	bool stores = goes_to_store(n, im, bytes);
+	const struct value *v = state_value(n->state, im->is.file);
+	const bool bulk = store_takes(n, 1, bytes) &&
+			  store_takes_value(n, v, core_data_size(im->flight.data));
+	const bool stores = goes_to_store(n, im, bulk, ST_OK);
 
 	l->image = im;
 	l->ready = !stores || NODE_PLANTED(PLANT_STORE_UNWAITED);
@@ -439,9 +487,7 @@ static void make_load(struct node *n, struct cache_image *im, struct load *load,
 	command.format = format_of_mark(&im->flight.attr.maker);
 	command.op_case = WIRE__COMMAND__OP_VALUE_WRITE;
 	command.value_write = &load->write;
-	l->len = wire__command__get_packed_size(&command);
-	l->packed = xmalloc(l->len);
-	(void)wire__command__pack(&command, l->packed); /* returns l->len */
+	pack_load(l, &command);
 	n->caches->counters.written_bytes += l->len + (stores ? bytes : 0);
 	im->n_flying++;
 	DL_APPEND(im->loads, l);
@@ -616,17 +662,6 @@ bool images_leave(
 	return !left;
 }
 
-static void go_on(struct node *n, struct cache_image *im);
-
-/* Give up the flight, which waits for the store. The next one takes its bytes into the log. This
- * may free the image. */
-static void bypass_store(struct node *n, struct cache_image *im)
-{
-	im->in_log = true;
-	im->failed = ST_STALE;
-	go_on(n, im);
-}
-
 /* No node is granted a line before this is done, so it must not wait for the store, which may be
  * full. Images that other nodes may have are small: see may_go_along(). */
 bool images_write_shared(struct node *n)
@@ -640,11 +675,8 @@ bool images_write_shared(struct node *n)
 		}
 		told = NODE_PLANTED(PLANT_CACHE_TOLD_UNWRITTEN);
 		im->in_log = im->in_log || core_data_size(im->is.data) <= CORE_DATA_PIECE;
-		if (im->in_log && im->loads != NULL) { /* on its way to the store */
-			bypass_store(n, im);           /* the next turn writes it */
-		} else {
-			image_write(n, im);
-		}
+		reroute(n, im);
+		image_write(n, im);
 	}
 	return told;
 }
@@ -772,13 +804,12 @@ bool images_stored(struct node *n, const struct stored_thing *thing, enum status
 		return true;
 	}
 	im = l->image;
-	l->ready = true;
-	if (st == ST_OK) {
-		submit_loads(n, im);
-		line_queue(n, im->line); /* a change of its name may wait for this */
-	} else {
-		bypass_store(n, im);
+	l->ready = st == ST_OK;
+	if (!l->ready && !goes_to_store(n, im, true, st)) {
+		bypass_store(n, l);
 	}
+	submit_loads(n, im);
+	line_queue(n, im->line); /* a change of its name may wait for this */
 	return true;
 }
 
@@ -843,15 +874,11 @@ void images_tick(struct node *n)
 {
 	struct cache_image *im, *next;
 
-	DL_FOREACH_SAFE (store_state(n) == STORE_AWAY ? n->caches->images : NULL, im, next) {
-		if (im->loads != NULL) {
-			bypass_store(n, im);
-		}
-	}
 	n->caches->grown = 0;
 	n->caches->due_ms = UINT64_MAX;
 	DL_FOREACH_SAFE (n->caches->images, im, next) {
 		if (!settle(n, im)) {
+			reroute(n, im);
 			image_tick(n, im);
 		}
 	}

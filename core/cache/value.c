@@ -7,6 +7,7 @@
 
 #include "core/cache/makers.h"
 #include "core/state/access.h"
+#include "core/store/route.h"
 #include "core/store/store.h"
 
 void value_describe(const struct value *v, const struct cache_line *l, const struct cache_image *im,
@@ -338,8 +339,12 @@ static uint64_t size_paid(const struct node *n, const struct value *v, uint64_t 
 static bool meets_full_store(const struct node *n, const struct value *v,
 	const struct core_cache_change *change, uint64_t size)
 {
+	const struct store_facts facts = {.kind = BYTES_OF_CHANGE,
+		.bulk = store_takes_value(n, v, size),
+		.state = store_state(n)};
+
 	return !change->undoes && (change->data != NULL || change->len > 0) &&
-	       store_takes_value(n, v, size) && store_state(n) == STORE_FULL;
+	       store_route(&facts) == TO_BE_REFUSED;
 }
 
 static void change_bytes(struct cache_image *im, const struct core_cache_change *change)

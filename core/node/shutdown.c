@@ -16,10 +16,10 @@ static void end_session(struct node *n)
 	locks_shutdown(n); /* answer the rest, and take back answers that are void now */
 }
 
-/* Are all values written back, and do all callers have the results of their commands? */
+/* Are all closed writes in the log, and do all callers have the results of their commands? */
 static bool may_end_session(const struct node *n)
 {
-	return caches_are_closed(n) && commands_are_answered(n);
+	return caches_are_closed(n) && !queues_have_last_lines(n) && commands_are_answered(n);
 }
 
 void node_shutdown(struct node *n, uint32_t max_ms)

@@ -39,6 +39,7 @@
 #include "include/coordfs/catch_up.h"
 #include "include/coordfs/push_mark.h"
 #include "core/queues/internal.h"
+#include "core/store/route.h"
 #include "core/store/store.h"
 #include "core/plant.h"
 
@@ -155,6 +156,15 @@ static void renew_quota(const struct node *n, struct core_queue_op *op)
 	}
 }
 
+static enum store_route route(const struct node *n, bool bulk, enum status failure)
+{
+	return store_route(&(struct store_facts){.kind = BYTES_OF_PUSH,
+		.bulk = bulk,
+		.urgent = n->stopping,
+		.state = store_state(n),
+		.failure = failure});
+}
+
 static void submit(struct node *n, struct core_queue_op *op)
 {
 	if (op->parts == NULL || op->stored.number != 0) {
@@ -208,6 +218,20 @@ static void bypass_store(struct node *n, struct core_queue_op *op)
 	drop_stored(n, op);
 }
 
+/* Ask again for the route of a push whose put is under way, or has failed. */
+static void reroute(struct node *n, struct core_queue_op *op, enum status failure)
+{
+	const enum store_route to = route(n, true, failure);
+
+	if (to == TO_BE_REFUSED) {
+		finish(n, op, failure, 0);
+	} else if (to == TO_LOG) {
+		leave_state(n, op);
+		bypass_store(n, op);
+		queued(n, op);
+	}
+}
+
 void queue_op_stored(struct node *n, const struct stored_thing *thing, enum status st)
 {
 	struct core_queue_op *op = TABLE_FIND(n->queues->ops_storing, *thing);
@@ -215,14 +239,12 @@ void queue_op_stored(struct node *n, const struct stored_thing *thing, enum stat
 	if (op == NULL) {
 		return; /* the push was given up */
 	}
-	if (st != ST_OK && st != ST_BUSY && st != ST_STALE) {
-		finish(n, op, st, 0);
+	if (st != ST_OK && st != ST_STALE) {
+		reroute(n, op, st);
 		return;
 	}
 	leave_state(n, op);
-	if (st == ST_BUSY) {
-		bypass_store(n, op);
-	} else if (st == ST_STALE) {
+	if (st == ST_STALE) {
 		drop_stored(n, op);
 	}
 	queued(n, op);
@@ -596,15 +618,30 @@ void queue_ops_tick(struct node *n)
 		n->queues->leaderless_ms = n->now_ms;
 	}
 	DL_FOREACH_SAFE (n->queues->ops, op, tmp) {
+		/* A node that stops would refuse another attempt at a last line. */
+		const bool is_late = n->now_ms >= op->deadline_ms && !(n->stopping && op->last);
+
 		if (n->link.revoked && op->command == NULL) {
 			finish(n, op, op->if_connected ? ST_OK : ST_REVOKED,
 				op->if_connected ? CORE_IS_BEHIND : 0);
-		} else if (n->now_ms >= op->deadline_ms || n->link.revoked) {
+		} else if (is_late || n->link.revoked) {
 			time_is_over(n, op);
 		} else if (op->state == QUEUE_OP_ASKS) {
 			stop_asking_if_cut_off(n, op);
+		} else if (op->state == QUEUE_OP_STORES) {
+			reroute(n, op, ST_OK);
 		}
 	}
+}
+
+bool queues_have_last_lines(const struct node *n)
+{
+	const struct core_queue_op *op = n->queues->ops;
+
+	while (op != NULL && (!op->last || op->state == QUEUE_OP_FULL)) {
+		op = op->next;
+	}
+	return op != NULL;
 }
 
 void queue_ops_shutdown(struct node *n)
@@ -829,7 +866,7 @@ struct core_queue_op *core_queue_push_after(struct core *c, const struct core_pu
 		put_key(push, &once);
 		w.once = &once;
 	}
-	stores = push->n > 0 && store_takes(n, push->n, push_bytes(push));
+	stores = route(n, store_takes(n, push->n, push_bytes(push)), ST_OK) != TO_LOG;
 	(stores ? put_lengths : put_messages)(push, &w);
 	w.queue = push->queue;
 	w.name = wire_name(push->name.bytes, push->name.len);

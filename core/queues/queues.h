@@ -39,6 +39,8 @@ void queues_turn(struct node *n);
 /* As node_next_turn_ms(). */
 uint64_t queues_next_turn_ms(const struct node *n);
 bool queues_answer(struct node *n); /* true: something was answered */
+/* Is the last line of a closed file still on its way into the log? */
+bool queues_have_last_lines(const struct node *n);
 void queues_shutdown(struct node *n);
 void queues_fini(struct node *n);
 

@@ -17,6 +17,7 @@
 #define INOTIFY_LATE_MS 10000u              /* twice the wait in a busy directory */
 #define DISK_FILLING_BYTES (UINT64_C(256) << 20) /* four periods of the default --snapshot-log */
 #define DISK_FILLING_PARTS 4u                    /* of a small disk */
+#define BYPASSED_BYTES (UINT64_C(32) << 20)      /* more than a short failover leaves; arbitrary */
 
 struct machine {
 	uint64_t id;
@@ -240,6 +241,17 @@ static void refresh_certificates(struct node *n)
 	put(n, PROBLEM_CERTIFICATE_EXPIRES, text[0] != '\0' ? text : NULL);
 }
 
+static void refresh_store(struct node *n)
+{
+	const uint64_t bypassed = store_bypassed_bytes(n);
+	char text[DETAIL_BYTES];
+
+	(void)snprintf(text, sizeof text, "%" PRIu64 " MiB", bypassed >> 20);
+	put(n, PROBLEM_STORE_BYPASSED, bypassed >= BYPASSED_BYTES ? text : NULL);
+	put(n, PROBLEM_STORE_FAULT, store_fault(n));
+	store_hear_unreplicated(n, conditions_any_member_has(n, PROBLEM_STORE_UNREPLICATED));
+}
+
 void conditions_refresh(struct node *n)
 {
 	struct conditions *c = n->conditions;
@@ -251,7 +263,7 @@ void conditions_refresh(struct node *n)
 	refresh_shares(n);
 	refresh_certificates(n);
 	put(n, PROBLEM_INOTIFY_LATE, c->inotify_lag_ms >= INOTIFY_LATE_MS ? "" : NULL);
-	put(n, PROBLEM_STORE_FAULT, store_fault(n));
+	refresh_store(n);
 	for (enum core_problem what = 0; what < PROBLEMS_; what++) {
 		if (c->until_ms[what] != 0 && n->now_ms >= c->until_ms[what]) {
 			put(n, what, NULL);
@@ -345,6 +357,18 @@ const char *conditions_detail(const struct node *n, uint64_t machine, enum core_
 	const struct machine *m = machine == n->o.raft.id ? &n->conditions->own : find(n, machine);
 
 	return m != NULL ? m->details[what] : NULL;
+}
+
+bool conditions_any_member_has(const struct node *n, enum core_problem what)
+{
+	const struct raft_config *members = node_members(n);
+
+	for (size_t i = 0; i < members->n; i++) {
+		if (conditions_detail(n, members->servers[i].id, what) != NULL) {
+			return true;
+		}
+	}
+	return false;
 }
 
 static void each_of(const struct machine *m, condition_fn *fn, void *arg)

@@ -34,6 +34,7 @@ void conditions_forget(struct node *n, uint64_t machine);
 
 /* The detail of a machine's condition, which may be "". NULL: the machine does not have it. */
 const char *conditions_detail(const struct node *n, uint64_t machine, enum core_problem what);
+bool conditions_any_member_has(const struct node *n, enum core_problem what);
 typedef void condition_fn(void *arg, uint64_t machine, enum core_problem what, const char *detail);
 /* Call `fn` for each condition, first for those of this machine. */
 void conditions_each(const struct node *n, condition_fn *fn, void *arg);

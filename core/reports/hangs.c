@@ -45,18 +45,6 @@ struct waits hangs_measure(const struct node *n)
 	return w;
 }
 
-static bool any_member_has(const struct node *n, enum core_problem what)
-{
-	const struct raft_config *members = node_members(n);
-
-	for (size_t i = 0; i < members->n; i++) {
-		if (conditions_detail(n, members->servers[i].id, what) != NULL) {
-			return true;
-		}
-	}
-	return false;
-}
-
 /* Nobody waits for a member without a session. */
 static bool any_member_is_unreached(const struct node *n)
 {
@@ -78,16 +66,16 @@ static bool has_known_cause(const struct node *n, enum wait_kind kind)
 	struct cache_stall stalls[CACHE_STALLS_MAX];
 
 	if (node_leader(n) == 0 || n->now_ms < n->no_space_ms ||
-		any_member_has(n, PROBLEM_STALLED)) {
+		conditions_any_member_has(n, PROBLEM_STALLED)) {
 		return true;
 	}
 	switch (kind) {
 	case WAIT_STORE:
 	case WAIT_WRITE_BACK:
-		return any_member_has(n, PROBLEM_STORE_FAULT);
+		return conditions_any_member_has(n, PROBLEM_STORE_FAULT);
 	case WAIT_VALUE:
 		return caches_stalls(n, stalls) > 0 || any_member_is_unreached(n) ||
-		       any_member_has(n, PROBLEM_STORE_FAULT);
+		       conditions_any_member_has(n, PROBLEM_STORE_FAULT);
 	case WAIT_QUEUE:
 		return any_member_is_unreached(n) || n->damage.lost > 0;
 	case WAIT_DELEGATION:

@@ -39,9 +39,9 @@
 /* The metrics that have no labels. NAN: not known. */
 struct figures {
 	double term, leader, commit, applied, durable, log_bytes, lease, clients, disk_low,
-		disk_free, disk_size, store_fault, store_bytes, quota, locks, waiters, longest_hold,
-		longest_wait, queues, pushed, done, values, lines, cached_bytes, hits, misses,
-		invalidations, evictions, write_backs, inotify_lag, leases, renewals,
+		disk_free, disk_size, store_fault, bypassed, store_bytes, quota, locks, waiters,
+		longest_hold, longest_wait, queues, pushed, done, values, lines, cached_bytes, hits,
+		misses, invalidations, evictions, write_backs, inotify_lag, leases, renewals,
 		logged_renewals, expired_leases, heap, resident, backup;
 };
 
@@ -193,6 +193,7 @@ static void measure_node(struct node *n, struct figures *f)
 	f->heap = n->memory.resident != 0 ? (double)n->memory.heap : (double)NAN;
 	f->resident = n->memory.resident != 0 ? (double)n->memory.resident : (double)NAN;
 	f->store_fault = health.store_fault != NULL;
+	f->bypassed = (double)store_bypassed_bytes(n);
 	f->backup = n->o.client ? (double)NAN : (double)state_backup_unix_ms(n->state) / 1000;
 }
 
@@ -502,6 +503,9 @@ static const struct metric metrics[] = {
 	{{"disk_size_bytes", "", "gauge", "Size of the data disk."}, FIGURE(disk_size)},
 	{{"store_fault", "", "gauge", "1: this node cannot use Redis (--store), or Redis is full."},
 		FIGURE(store_fault)},
+	{{"store_bypassed_bytes", "", "gauge",
+		 "Bytes that belong in Redis (--store), and are on this node."},
+		FIGURE(bypassed)},
 	{{"store_bytes", "", "gauge", "Messages and values, as the quota counts them."},
 		FIGURE(store_bytes)},
 	{{"store_quota_bytes", "", "gauge", "Storage quota; 0 if there is none."}, FIGURE(quota)},

@@ -145,21 +145,41 @@ static const struct problem_row rows[PROBLEMS_] = {
 		.cause = "Redis cannot be used, or is full", .see = "reference/redis.md#failures"},
 	[PROBLEM_STORE_UNSAFE] = {"store_unsafe", "store", "node", PROBLEM_WARNING, SEEN_BY_MACHINE,
 		"CoordfsStoreUnsafe", "0s", "a crash of Redis would lose what was acknowledged",
-		"give Redis appendonly yes, appendfsync always and no-appendfsync-on-rewrite no",
-		.cause = "Redis does not sync what it acknowledges"},
+		"on each running server of Redis, run `CONFIG SET appendonly yes`, "
+		"`CONFIG SET appendfsync always` and `CONFIG SET no-appendfsync-on-rewrite no`. "
+		"When "
+		"INFO shows aof_rewrite_in_progress:0, aof_rewrite_scheduled:0 and "
+		"aof_last_bgrewrite_status:ok, run `CONFIG REWRITE`. Do not restart Redis with "
+		"these "
+		"settings before that: it would start empty",
+		.cause = "Redis does not sync what it acknowledges",
+		.see = "reference/redis.md#the-server"},
 	[PROBLEM_STORE_UNREPLICATED] = {"store_unreplicated", "store", "node", PROBLEM_WARNING,
 		SEEN_BY_MACHINE, "CoordfsStoreUnreplicated", "30s",
-		"new messages and values go into the log, because no replica confirms for Redis",
-		"bring the replica back. To accept one copy for good, remove the file "
-		"redis-replicated from the directory of each node, and run `coordctl restart` "
-		"there",
-		.cause = "a master of Redis has had a replica, and now has none that confirms",
+		"new messages and values go into the log, because no replica confirms for Redis, "
+		"or "
+		"not each one that may take over",
+		"bring the replica back, or finish the failover if it was promoted. To do without "
+		"it for good, first shut it down and make sure that it has not taken over. Then "
+		"remove the file redis-replicated from the directory of each node, and run "
+		"`coordctl restart` there",
+		.cause = "a replica of Redis that may take over does not confirm",
 		.see = "reference/redis.md#failover"},
+	[PROBLEM_STORE_BYPASSED] = {"store_bypassed", "store", "node", PROBLEM_WARNING,
+		SEEN_BY_MACHINE, "CoordfsStoreBypassed", "5m",
+		"bytes that belong in Redis take room on the nodes",
+		"first solve the other problems of Redis, if any. The bytes leave the nodes when "
+		"their messages are consumed, and their values are written anew or removed",
+		.cause = "32 MiB of large messages and values are on the nodes, because Redis did "
+			 "not get them when they were written",
+		.see = "reference/redis.md#bytes-that-stay-on-the-nodes"},
 	[PROBLEM_STORE_MISSING] = {"store_missing", "store", "node", PROBLEM_CRITICAL,
 		SEEN_BY_MACHINE, "CoordfsStoreMissing", "0s",
 		"a message or value was not found in Redis",
-		"give all nodes the same --store. If Redis has lost data, restore it, and requeue "
-		"the dead letters",
+		"give all nodes the same --store. If Redis has lost data, copy the missing keys "
+		"from its backup, and requeue the dead letters. Do not replace its data by the "
+		"backup: that loses all newer bytes",
+		.see = "reference/redis.md#lost-bytes",
 		.cause = "within `--worry-after`, Redis lacked a message or a value, or a node "
 			 "without `--store` needed it"},
 	[PROBLEM_NO_EXIT_STATUS] = {"no_exit_status", "kernel", "node", PROBLEM_CRITICAL,

@@ -26,6 +26,14 @@ struct sweep {
 	uint64_t led_term; /* the last term in which this node has led */
 };
 
+/* The count of bypassed.c. */
+struct bypassed {
+	uint64_t bytes; /* the result of the last round */
+	uint64_t due_ms;
+	uint64_t sum;             /* of this round so far */
+	uint64_t queue, id, file; /* as in struct sweep */
+};
+
 /* Dropped from the store at `due_ms`. */
 struct late_drop {
 	struct stored what;
@@ -56,6 +64,8 @@ struct store {
 	size_t n_late;
 	struct sweep sweep;
 	struct uploader uploader;
+	struct bypassed bypassed;
+	bool unreplicated; /* store_hear_unreplicated() */
 };
 
 /* A fetch of a client is about to be freed. */
@@ -70,5 +80,9 @@ void upload_fini(struct node *n);
 /* The state refers to `thing`: the sweep that is under way must keep it. */
 void sweep_mark(struct node *n, const struct stored_thing *thing);
 void sweep_tick(struct node *n);
+/* The first queue with this serial or a later one; NULL: none. */
+const struct queue *store_queue_from(const struct node *n, uint64_t serial);
+
+void bypassed_tick(struct node *n);
 
 #endif

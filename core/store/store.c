@@ -25,7 +25,15 @@ enum store_state store_state(const struct node *n)
 	if (n->o.client) {
 		return n->store->uploader.server_state;
 	}
+	if (n->store->unreplicated) {
+		return STORE_UNREPLICATED;
+	}
 	return n->env->store_state != NULL ? n->env->store_state(n->env->ctx) : STORE_READY;
+}
+
+void store_hear_unreplicated(struct node *n, bool reported)
+{
+	n->store->unreplicated = reported;
 }
 
 static struct store_key key_of(const struct node *n, const struct stored_thing *thing)
@@ -37,8 +45,7 @@ static struct store_key key_of(const struct node *n, const struct stored_thing *
 
 bool store_takes(const struct node *n, size_t messages, size_t bytes)
 {
-	return store_exists(n) && bytes > messages * n->o.store_inline &&
-	       store_state(n) != STORE_UNREPLICATED;
+	return store_exists(n) && bytes > messages * n->o.store_inline;
 }
 
 bool store_takes_value(const struct node *n, const struct value *v, uint64_t size)
@@ -156,6 +163,7 @@ void store_tick(struct node *n)
 		late_free(n, d);
 	}
 	sweep_tick(n);
+	bypassed_tick(n);
 }
 
 void store_value_event(struct node *n, const struct stored *what, enum stored_event event)

@@ -81,6 +81,11 @@ bool store_is_ours(const struct node *n, const struct stored_thing *thing);
 void store_event(struct node *n, const struct queue_event *e);
 /* The state tells what became of a stored part of a value. */
 void store_value_event(struct node *n, const struct stored *what, enum stored_event event);
+/* Whether any member reports `store_unreplicated`. That member may know of a replica which joined
+ * and was promoted while this node was down. */
+void store_hear_unreplicated(struct node *n, bool reported);
+/* The bytes that belong in the store and are in this node's state, as last counted. */
+uint64_t store_bypassed_bytes(const struct node *n);
 void store_tick(struct node *n);
 void store_fini(struct node *n);
 

@@ -98,10 +98,11 @@ static void begin(struct node *n)
 	}
 }
 
-static const struct queue *queue_from(const struct node *n, uint64_t serial)
+const struct queue *store_queue_from(const struct node *n, uint64_t serial)
 {
-	const struct queue *q = state_queues(n->state);
+	const struct queue *q = state_queue_of_serial(n->state, serial);
 
+	q = q != NULL ? q : state_queues(n->state);
 	while (q != NULL && q->serial < serial) {
 		q = q->next;
 	}
@@ -112,7 +113,7 @@ static const struct queue *queue_from(const struct node *n, uint64_t serial)
 static bool mark_some(struct node *n)
 {
 	struct sweep *w = &n->store->sweep;
-	const struct queue *q = queue_from(n, w->queue);
+	const struct queue *q = store_queue_from(n, w->queue);
 	struct message m;
 
 	for (unsigned i = 0; i < MARK_MESSAGES && q != NULL; i++) {

@@ -336,6 +336,19 @@ static bool has_text_to_push(const struct queue_state *s)
 	return s->last_lines != NULL;
 }
 
+/* A node that stops finishes the pushes that it has, and takes no new one. */
+static void retry_now(struct fs *fs)
+{
+	struct queue_last_line *l;
+
+	DL_FOREACH (fs->queue_state->last_lines, l) {
+		if (l->retry.fn != NULL) {
+			due_clear(&fs->dues, &l->retry);
+			on_retry(&l->retry);
+		}
+	}
+}
+
 static void on_stop_poll(struct due *d)
 {
 	struct queue_state *s = CONTAINER_OF(d, struct queue_state, stop.poll);
@@ -344,6 +357,7 @@ static void on_stop_poll(struct due *d)
 	if (has_text_to_push(s) && uv_now(fs->loop) < s->stop.until_ms) {
 		due_set(&fs->dues, d, STOP_POLL_MS, on_stop_poll);
 	} else {
+		retry_now(fs);
 		s->stop.done(fs->o.ctx);
 	}
 }

@@ -272,6 +272,20 @@ uint64_t queue_last_id(const struct queue *q)
 	return m->n > 0 ? chunk_last_id(chunk_at(m, m->n - 1)) : q->thin_last_id;
 }
 
+bool queue_count_bulk(const struct queue *q, size_t small, uint64_t *id, uint64_t *sum)
+{
+	const size_t at = messages_chunk_from(&q->messages, *id + 1);
+	const struct message_chunk *c;
+
+	if (at == q->messages.n) {
+		return false;
+	}
+	c = chunk_at(&q->messages, at);
+	*id = chunk_last_id(c);
+	*sum += c->held > c->n * MAX(small, sizeof(struct stored)) ? c->held : 0;
+	return true;
+}
+
 bool queue_line_at(const struct queue *q, uint64_t offset, uint64_t *ret_id, size_t *ret_at)
 {
 	const struct messages *m = &q->messages;

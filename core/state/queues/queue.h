@@ -271,6 +271,9 @@ uint64_t retry_left_ms(const struct retry *r, uint64_t unix_ms);
  * the first. */
 uint64_t queue_first_id(const struct queue *q);
 uint64_t queue_last_id(const struct queue *q);
+/* Advance *id over the next chunk of messages, without reading it. If the node itself holds more
+ * than `small` bytes for each of them on average, add these to *sum. false: no chunk is left. */
+bool queue_count_bulk(const struct queue *q, size_t small, uint64_t *id, uint64_t *sum);
 /* The message at `offset` when the queue is read as a file with one more byte, a newline, after
  * each message. *ret_at: the offset in the message. false: beyond the end. In a damaged chunk, it
  * is the first message of the chunk. */

@@ -341,6 +341,16 @@ bool data_piece_is_away(const struct core_data *d, size_t i, struct data_place *
 	return true;
 }
 
+uint64_t data_bytes_in_memory(const struct core_data *d)
+{
+	uint64_t bytes = 0;
+
+	for (size_t i = 0; i < d->n; i++) {
+		bytes += d->pieces[i] != NULL && !is_away(d->pieces[i]) ? data_piece_len(d, i) : 0;
+	}
+	return bytes;
+}
+
 void data_put_away(struct core_data **d, uint64_t offset, uint64_t len, struct stored *next)
 {
 	struct core_data *own_d = own(d);

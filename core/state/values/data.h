@@ -50,6 +50,8 @@ size_t data_piece_len(const struct core_data *d, size_t i);
 void data_clear_pieces(struct core_data **d, size_t from, size_t n);
 /* Returns false if the piece is in memory or zeros. */
 bool data_piece_is_away(const struct core_data *d, size_t i, struct data_place *ret_place);
+/* The bytes of the pieces that are neither away nor zeros. */
+uint64_t data_bytes_in_memory(const struct core_data *d);
 /* Put `len` bytes of the value away, from `offset`, where a piece begins. Each piece becomes a part
  * of its own in the store. `next` is the place of the first part, and is advanced past the last. */
 void data_put_away(struct core_data **d, uint64_t offset, uint64_t len, struct stored *next);

@@ -182,21 +182,28 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "node {{ $labels.node }}: a crash of Redis would lose what was acknowledged"
-          description: "Next step: give Redis appendonly yes, appendfsync always and no-appendfsync-on-rewrite no."
+          description: "Next step: on each running server of Redis, run `CONFIG SET appendonly yes`, `CONFIG SET appendfsync always` and `CONFIG SET no-appendfsync-on-rewrite no`. When INFO shows aof_rewrite_in_progress:0, aof_rewrite_scheduled:0 and aof_last_bgrewrite_status:ok, run `CONFIG REWRITE`. Do not restart Redis with these settings before that: it would start empty."
       - alert: CoordfsStoreUnreplicated
         expr: max without (instance, pod) (coordfs_problem{problem="store_unreplicated"})
         for: 30s
         labels: {severity: warning}
         annotations:
-          summary: "node {{ $labels.node }}: new messages and values go into the log, because no replica confirms for Redis"
-          description: "Next step: bring the replica back. To accept one copy for good, remove the file redis-replicated from the directory of each node, and run `coordctl restart` there."
+          summary: "node {{ $labels.node }}: new messages and values go into the log, because no replica confirms for Redis, or not each one that may take over"
+          description: "Next step: bring the replica back, or finish the failover if it was promoted. To do without it for good, first shut it down and make sure that it has not taken over. Then remove the file redis-replicated from the directory of each node, and run `coordctl restart` there."
+      - alert: CoordfsStoreBypassed
+        expr: max without (instance, pod) (coordfs_problem{problem="store_bypassed"})
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "node {{ $labels.node }}: bytes that belong in Redis take room on the nodes"
+          description: "Next step: first solve the other problems of Redis, if any. The bytes leave the nodes when their messages are consumed, and their values are written anew or removed."
       - alert: CoordfsStoreMissing
         expr: max without (instance, pod) (coordfs_problem{problem="store_missing"})
         for: 0s
         labels: {severity: critical}
         annotations:
           summary: "node {{ $labels.node }}: a message or value was not found in Redis"
-          description: "Next step: give all nodes the same --store. If Redis has lost data, restore it, and requeue the dead letters."
+          description: "Next step: give all nodes the same --store. If Redis has lost data, copy the missing keys from its backup, and requeue the dead letters. Do not replace its data by the backup: that loses all newer bytes."
       - alert: CoordfsNoExitStatus
         expr: max without (instance, pod) (coordfs_problem{problem="no_exit_status"})
         for: 0s

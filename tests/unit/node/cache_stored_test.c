@@ -2,6 +2,8 @@
  * cache_stored_test.c - values whose bytes are in a store, which may be full.
  */
 #include "core/base/base.h"
+#include "core/store/store.h"
+#include "include/coordfs/problem.h"
 #include "tests/unit/node/cache_node_fixture.h"
 #include "tests/unit/node/store_fixture.h"
 
@@ -256,6 +258,35 @@ static void a_rename_waits_for_bytes_of_which_the_store_took_only_a_part(void **
 	pass(w, 200);
 	assert_answer(&o, ST_OK);
 	assert_int_equal(o.result, sizeof text - 1);
+	pass(w, 2000);
+	assert_int_equal(store_bypassed_bytes(node_at(w, 2)), sizeof text - 1 - (256 << 10));
+}
+
+static void a_node_that_stops_does_not_wait_for_the_store(void **state)
+{
+	struct world *w = *state;
+
+	put(w, 1, create(w, 1, "x", false), LONG);
+	pass(w, w->options.writeback_ms);
+	assert_int_not_equal(put_by[1].number, 0);
+	notice(w, 1);
+	node_shutdown(node_at(w, 1), 3000);
+	flush(w, 1);
+	pass(w, 4000);
+	assert_int_equal(store_bypassed_bytes(node_at(w, 2)), strlen(LONG));
+}
+
+/* Node 1 may have been down while that replica joined. */
+static void a_replica_that_another_node_misses_counts_for_all(void **state)
+{
+	struct world *w = *state;
+
+	core_problem_set(core_at(w, 2), PROBLEM_STORE_UNREPLICATED, NULL);
+	pass(w, 3000);
+	assert_int_equal(store_state(node_at(w, 1)), STORE_UNREPLICATED);
+	core_problem_clear(core_at(w, 2), PROBLEM_STORE_UNREPLICATED);
+	pass(w, 3000);
+	assert_int_equal(store_state(node_at(w, 1)), STORE_READY);
 }
 
 #define full_test(test) cmocka_unit_test_setup_teardown(test, setup_full, teardown)
@@ -263,6 +294,8 @@ static void a_rename_waits_for_bytes_of_which_the_store_took_only_a_part(void **
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		full_test(a_node_that_stops_does_not_wait_for_the_store),
+		full_test(a_replica_that_another_node_misses_counts_for_all),
 		full_test(a_write_to_a_full_store_succeeds_or_has_no_effect),
 		full_test(bytes_go_into_the_log_when_the_store_is_away),
 		full_test(a_value_whose_bytes_were_refused_can_be_removed),
