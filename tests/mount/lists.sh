@@ -20,7 +20,7 @@ RELEASE="clean_container containers debian_kernel manual package whole_week
 	filesystems newest_libfuse programs_npm publish site
 	delegation inotify_kills kill_steps supervisor upgrade_leased
 	api_crowd benchmarks cache_coherence many_waiters slow_link store_bulk
-	store_cache store_queues proxies_faults bad_server_near bad_server_far"
+	store_cache store_queues store_more_replicas proxies_faults bad_server_near bad_server_far"
 
 # Neither among the short nor the long tests: it has a word of its own.
 APART="kubernetes"

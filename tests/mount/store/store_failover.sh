@@ -255,6 +255,7 @@ a_master_without_its_replica_gets_no_job() {
 	redis 1 flushall
 	expect_equal "silent promoted restarted" "$(for _ in 1 2 3; do ctl queue pop -n jobs; done | xargs)" "messages"
 
+	drop redis2
 	rm "$work/alone/redis-replicated"
 	ctl restart
 	ctl queue push jobs accepted
