@@ -224,7 +224,8 @@ static const char *inherited_at_port(const char *addr)
 	return NULL;
 }
 
-int listen_choose(const char *addr, char *ret_addr, size_t size, char *err, size_t err_size)
+static int choose(
+	const char *addr, bool is_given, char *ret_addr, size_t size, char *err, size_t err_size)
 {
 	struct addrinfo *list = NULL;
 	const struct addrinfo *a;
@@ -243,7 +244,8 @@ int listen_choose(const char *addr, char *ret_addr, size_t size, char *err, size
 	}
 	for (a = list; a != NULL && !is_own(a); a = a->ai_next) {
 	}
-	if (a != NULL && (!is_of_installer(a) || strcmp(host, "127.0.1.1") == 0)) {
+	if ((a == NULL && is_given) ||
+		(a != NULL && (!is_of_installer(a) || strcmp(host, "127.0.1.1") == 0))) {
 		(void)snprintf(ret_addr, size, "%s", addr);
 	} else {
 		(void)snprintf(ret_addr, size, "%s:%s", addr[0] == '[' ? "[::]" : "0.0.0.0", port);
@@ -251,6 +253,16 @@ int listen_choose(const char *addr, char *ret_addr, size_t size, char *err, size
 	rc = has_own(list, AF_INET) && has_own(list, AF_INET6) ? LISTEN_ONE_FAMILY : 0;
 	freeaddrinfo(list);
 	return rc;
+}
+
+int listen_choose(const char *addr, char *ret_addr, size_t size, char *err, size_t err_size)
+{
+	return choose(addr, false, ret_addr, size, err, err_size);
+}
+
+int listen_choose_given(const char *addr, char *ret_addr, size_t size, char *err, size_t err_size)
+{
+	return choose(addr, true, ret_addr, size, err, err_size);
 }
 
 int listen_open(const char *addr, char *err, size_t err_size)

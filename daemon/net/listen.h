@@ -21,6 +21,9 @@ int listen_open(const char *addr, char *err, size_t err_size);
  * this port, that socket's address is chosen.
  * Returns 0, a negative errno, or LISTEN_ONE_FAMILY. */
 int listen_choose(const char *addr, char *ret_addr, size_t size, char *err, size_t err_size);
+/* The same if the user has also asked to listen at `addr`: an address that this machine lacks is
+ * kept, so that listen_open() fails. */
+int listen_choose_given(const char *addr, char *ret_addr, size_t size, char *err, size_t err_size);
 /* At start-up: block until the address resolves, for a minute at most. */
 void listen_await_name(const char *addr);
 int listen_at(const struct sockaddr *addr, socklen_t len);

@@ -490,7 +490,9 @@ static int open_peers(struct server *s, char *err, size_t err_size)
 	};
 	int rc = 0;
 
-	if (s->o.listen != NULL) {
+	if (s->o.listen != NULL && self != NULL && strcmp(s->o.listen, self->addr) == 0) {
+		rc = listen_choose_given(self->addr, s->listen, sizeof s->listen, err, err_size);
+	} else if (s->o.listen != NULL) {
 		(void)snprintf(s->listen, sizeof s->listen, "%s", s->o.listen);
 	} else if (self != NULL) {
 		rc = listen_choose(self->addr, s->listen, sizeof s->listen, err, err_size);
