@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/format.h"
 #include "include/coordfs/backup.h"
 #include "include/coordfs/problem.h"
 #include "api/internal.h"
@@ -308,6 +309,16 @@ void api_backup(struct api *a, struct http_request *r, const struct fields *f)
 		api_refuse(r, MHD_HTTP_SERVICE_UNAVAILABLE, "no_session",
 			"this node has no contact with the cluster, so its data may be old. If the "
 			"majority is lost for good, stop coordd and use 'coordctl backup --dir'");
+		return;
+	}
+	/* A snapshot that cannot be written ends the node, which may have the last copy in memory.
+	 */
+	if (access(PATH_IN(a->o.dir, SNAP_DIR), F_OK) < 0) {
+		note_failure(a, "the directory for snapshots is gone");
+		api_refuse(r, MHD_HTTP_SERVICE_UNAVAILABLE, "no_snapshot",
+			"the directory for snapshots is gone: make the backup on another server. "
+			"If there is none, copy cache/ and each queues/NAME@peek from the mount "
+			"before coordd stops");
 		return;
 	}
 	b = xcalloc(1, sizeof *b);
