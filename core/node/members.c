@@ -119,17 +119,17 @@ struct member_name {
 	char text[RAFT_ADDR_MAX + TRACE_NAME_BYTES(STATE_HOST_MAX) + 48];
 };
 
-/* Name a member for people. Its host is known only while it has a session. */
+/* Name a member for people. */
 static struct member_name name_of(const struct node *n, uint64_t id)
 {
-	const struct session *s = state_session_of_node(n->state, id);
-	const bool has_host = s != NULL && s->host[0] != '\0';
+	const char *known = state_member_host(n->state, id);
+	const bool has_host = known[0] != '\0';
 	char host[TRACE_NAME_BYTES(STATE_HOST_MAX)];
 	struct member_name name;
 
 	(void)snprintf(name.text, sizeof name.text, "node %" PRIu64 " (%s%s%s)", id,
 		raft_config_find(raft_config(n->raft), id)->addr, has_host ? ", host " : "",
-		has_host ? trace_name(host, s->host, strlen(s->host)) : "");
+		has_host ? trace_name(host, known, strlen(known)) : "");
 	return name;
 }
 

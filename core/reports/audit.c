@@ -10,17 +10,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-static const char *host_of(const struct node *n, uint64_t node)
-{
-	const struct session *s = state_session_of_node(n->state, node);
-
-	return s != NULL ? s->host : "";
-}
-
 static void log_line(struct node *n, const struct audit *a, const struct audit_budget *b)
 {
 	char name[TRACE_NAME_BYTES(RIGHTS_TEXT_BYTES)], host[TRACE_NAME_BYTES(STATE_HOST_MAX)];
-	const char *machine = host_of(n, a->node);
+	const char *machine = state_member_host(n->state, a->node);
 	char purged[64] = "";
 
 	if (a->only != NULL) {
@@ -46,7 +39,7 @@ bool audit_log(struct node *n, struct audit_budget *b, const struct audit *a)
 bool audit_report(struct node *n, struct events *e, struct audit_budget *b, const struct audit *a)
 {
 	const uint64_t left_out = b->left_out;
-	const char *host = host_of(n, a->node);
+	const char *host = state_member_host(n->state, a->node);
 	struct json *j;
 
 	if (!audit_log(n, b, a)) {

@@ -69,6 +69,7 @@ struct member {
 	uint64_t node;
 	bool client;
 	bool has_uuid;
+	char host[STATE_HOST_MAX + 1]; /* of its last session */
 	uint8_t uuid[STATE_UUID_BYTES];
 	uint32_t applies;        /* newest command format that the node can apply; 0: unknown */
 	struct session *session; /* the live one, or NULL; owned by state->sessions */

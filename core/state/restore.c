@@ -133,6 +133,7 @@ static int restore_member(struct state_restore *r, const Wire__SnapMember *w)
 	}
 	m = member_new(r->state, w->node, false);
 	m->applies = w->applies;
+	memcpy(m->host, w->host, strnlen(w->host, STATE_HOST_MAX));
 	if (w->uuid.len != 0) {
 		memcpy(m->uuid, w->uuid.data, STATE_UUID_BYTES);
 		m->has_uuid = true;

@@ -42,6 +42,7 @@ struct session *session_new(struct state *s, struct member *m, const struct sess
 
 	ASSERT(m->session == NULL);
 	m->session = new;
+	memcpy(m->host, new->host, sizeof m->host);
 	DL_APPEND(s->sessions, new);
 	HASH_ADD(hh, s->sessions_by_id, id, sizeof new->id, new);
 	s->n_sessions++;
@@ -174,6 +175,7 @@ static void session_resume(
 	live->ttl_ms = open->ttl_ms;
 	live->weight = session_weight(open->weight, open->client || open->owns_nothing);
 	session_set_host(live, open->host);
+	memcpy(member_find(s, live->node)->host, live->host, sizeof live->host);
 	begin_view(s, live);
 	NOTIFY(s->hooks, session, live, SESSION_RESUMED);
 }

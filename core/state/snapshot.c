@@ -83,6 +83,7 @@ static void put_member(struct state_snapshot *snap, struct member *m)
 
 	w.node = m->node;
 	w.applies = m->applies;
+	w.host = m->host;
 	if (m->has_uuid) {
 		w.uuid = (ProtobufCBinaryData){.data = m->uuid, .len = sizeof m->uuid};
 	}

@@ -594,6 +594,13 @@ const uint8_t *state_member_uuid(const struct state *s, uint64_t node)
 	return m != NULL && m->has_uuid ? m->uuid : NULL;
 }
 
+const char *state_member_host(const struct state *s, uint64_t node)
+{
+	const struct member *m = member_find(s, node);
+
+	return m != NULL ? m->host : "";
+}
+
 uint32_t state_member_applies(const struct state *s, uint64_t node)
 {
 	const struct member *m = member_find(s, node);

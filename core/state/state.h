@@ -435,6 +435,8 @@ void token_to_wire(
 
 /* The UUID (16 bytes) of the data directory that the node id belongs to; NULL: unknown. */
 const uint8_t *state_member_uuid(const struct state *s, uint64_t node);
+/* The host name of a member, also a dead or removed one, or of a live client; "": unknown. */
+const char *state_member_host(const struct state *s, uint64_t node);
 /* The newest command format that the member reported to be able to apply; 0: none reported. */
 uint32_t state_member_applies(const struct state *s, uint64_t node);
 /* A configuration has had this node id, even if the node has never opened a session. Not part of

@@ -356,6 +356,7 @@ static uint64_t digest_members(const struct state *s)
 		if (!m->client) {
 			sum += XXH3_64bits_withSeed(m->uuid, sizeof m->uuid, m->node) +
 			       m->has_uuid + (uint64_t)m->applies * m->node;
+			sum += XXH3_64bits_withSeed(m->host, strlen(m->host), m->node);
 		}
 	}
 	return sum;

@@ -629,6 +629,7 @@ static enum status fail(struct state *s, const Wire__QueueFail *cmd)
 		if (!message_count_failure(s, q, e.id, e.attempt)) {
 			continue;
 		}
+		q->n_failed++;
 		set_reason(s, q, cmd, i);
 		if (cmd->avoid && cmd->machine != 0 && s->command->format >= WIRE_FORMAT_MACHINES) {
 			label_add_failed_on(s, q, e.id, cmd->machine);

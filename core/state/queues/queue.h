@@ -203,6 +203,7 @@ struct queue {
 	struct queue *of;        /* borrowed: of NAME@delayed, NAME; else NULL */
 	uint64_t
 		n_done; /* messages acknowledged since this process has the queue: not replicated */
+	uint64_t n_failed; /* deliveries; likewise */
 	/* In a thin state, `messages` has only its counts, and these say the rest. */
 	uint64_t thin_last_id;
 	uint64_t thin_oldest_unix_ms;

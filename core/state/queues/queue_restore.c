@@ -17,6 +17,7 @@ static void read_summary(struct queue *q, const Wire__QueueSummary *w)
 	q->thin_last_id = w->last_id;
 	q->thin_oldest_unix_ms = w->oldest_unix_ms;
 	q->n_done = w->done;
+	q->n_failed = w->failed;
 	q->n_retrying = w->retrying;
 	q->n_keys = w->keys;
 	q->n_retried = w->retried;

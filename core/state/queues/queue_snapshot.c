@@ -18,6 +18,7 @@ static void summarize(const struct state *s, const struct queue *q, Wire__QueueS
 	w->bytes = q->messages.bytes;
 	w->last_id = queue_last_id(q);
 	w->done = q->n_done;
+	w->failed = q->n_failed;
 	w->retrying = q->n_retrying;
 	w->keys = q->n_keys;
 	w->retried = q->n_retried;

@@ -92,7 +92,8 @@ static const struct field_rule rules[] = {
 	/* Records of older releases are left to released_data.sh. */
 	{"SnapMessages.messages", .is_left_out = true},
 	/* These are not replicated. */
-	{"QueueSummary.done QueueSummary.retried QueueSummary.oldest_unix_ms", .is_left_out = true},
+	{"QueueSummary.done QueueSummary.failed QueueSummary.retried QueueSummary.oldest_unix_ms",
+		.is_left_out = true},
 	/* These need far more claims and removals than a history has. */
 	{"SnapLock.more SnapRemovals.known_from", .is_left_out = true},
 	/* Only frames have these. */
