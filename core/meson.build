@@ -16,6 +16,7 @@ core_sources += files('base/ages.c', 'base/base.c', 'base/command.c', 'base/subm
 core_sources += files('clients/feed.c', 'clients/fetch.c', 'clients/history.c', 'clients/join.c', 'clients/link.c', 'clients/routes.c',
   'clients/uploads.c')
 core_sources += files('node/admission.c', 'node/client.c', 'node/compaction.c', 'node/contacts.c', 'node/leader.c',
+  'node/lag.c',
   'node/lease.c', 'node/drain.c', 'node/hooks.c', 'node/members.c', 'node/node.c', 'node/shutdown.c',
   'node/takeover.c', 'node/view.c')
 core_sources += files('locks/blocked.c', 'locks/delegation.c', 'locks/handoff.c',

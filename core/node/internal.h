@@ -7,6 +7,7 @@
 #include <uthash.h>
 
 #include "core/base/base.h"
+#include "core/node/lag.h"
 #include "core/node/node.h"
 #include "core/node/repair.h"
 #include "core/node/timekeeper.h"
@@ -252,6 +253,7 @@ struct node_own {
 				     request */
 	struct contact *contacts; /* utlist; owned */
 	struct raft_config streams; /* the configuration that streams were last kept for */
+	struct lag lag;
 	bool says_again;  /* announce again which formats this node can apply: members_upgraded() */
 	bool member_seen; /* this node has been a member */
 	struct owner *owners; /* uthash by id; owned */

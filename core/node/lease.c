@@ -157,9 +157,10 @@ static void lose(struct node *n, const char *why)
 	struct lease *l = &n->lease;
 	bool held = l->state == LEASE_LIVE;
 	uint64_t session = l->session;
+	CLEANUP(freep) char *lag = lag_text(&n->own->lag, n);
 
-	TRACE(&n->o.raft.trace, TRACE_WARN, "session.lost", "session=%" PRIu64 " why=%s",
-		l->session, why);
+	TRACE(&n->o.raft.trace, TRACE_WARN, "session.lost", "session=%" PRIu64 " why=%s %s",
+		l->session, why, lag);
 	news_session_lost(n, l->session, why);
 	node_set_lost(n, true); /* its holders are signalled before the log has its end */
 	l->state = LEASE_NONE;
@@ -505,6 +506,7 @@ void lease_ack(struct node *n, const Wire__KeepAliveAck *ack)
 		return; /* too old to remember when it was sent */
 	}
 	from = l->own->serial_sent_ms[ack->serial % LEASE_SERIALS];
+	lag_round_trip(&n->own->lag, n->now_ms - from);
 	if (ack->serial > l->own->answered && !node_leads(n)) {
 		cluster_clock_ack(n, ack, from);
 	}

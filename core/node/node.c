@@ -523,6 +523,7 @@ void node_set_now(struct node *n, uint64_t now_ms, uint64_t unix_ms)
 
 void node_tick(struct node *n)
 {
+	lag_tick(&n->own->lag, n);
 	if (n->o.client) {
 		client_tick(n);
 	} else {
