@@ -50,7 +50,7 @@ io_sources = files(
   'net/peers/invite.c',
   'net/peers/peer.c',
   'net/peers/peers.c',
-  'net/peers/port.c',
+  'net/peers/port.c', 'net/peers/probe.c',
   'net/peers/renewal.c',
   'net/peers/rivals.c',
   'net/peers/tls.c',

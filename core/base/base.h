@@ -90,7 +90,7 @@ struct node {
 						 reports/hangs.c */
 	} problems;
 	uint64_t no_space_ms;     /* the leader's disk is full: refuse operations until then */
-	uint64_t messages_pushed; /* by all nodes, since this node started */
+	uint64_t messages_pushed; /* by all nodes, since the first session of this process */
 	uint64_t messages_done;
 	struct ages ages;   /* of messages */
 	bool low_space;     /* the log uses its reserve */

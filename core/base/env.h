@@ -43,6 +43,7 @@ enum peer_fault {
 	PEER_NO_NODE,    /* it answers as no node does */
 	PEER_LOCAL,      /* of this node itself: it listens where other machines cannot reach it */
 	PEER_FORWARDED,  /* there is a stream, but only through a third node */
+	PEER_UNDIALABLE, /* there is a stream, but this node could not dial a new one */
 	PEER_FAULTS_
 };
 

@@ -501,7 +501,9 @@ void cluster_leases_event(
 {
 	lease_timers_event(n, l, what);
 	if (what != CLUSTER_LEASE_RENEWED) {
-		n->cluster_leases->counts.expired += what == CLUSTER_LEASE_EXPIRED;
+		/* Until its first session, the node replays the log. */
+		n->cluster_leases->counts.expired +=
+			what == CLUSTER_LEASE_EXPIRED && n->lease.opened != 0;
 		core_watches_wake(&n->cluster_leases->waiting, l->session.id);
 	}
 }

@@ -21,6 +21,7 @@
 #include "core/plant.h"
 #include "core/queues/queues.h"
 #include "core/reports/news.h"
+#include "core/reports/past.h"
 #include "core/state/access.h"
 #include "core/state/thin.h"
 #include "core/store/store.h"
@@ -203,6 +204,7 @@ static int apply_batch(struct node *n, const Wire__Feed *w)
 		return -EBADMSG;
 	}
 	if (w->resumes && w->last) {
+		past_feed_resumes(n);
 		set_synced(n);
 	}
 	if (w->first && w->last) {

@@ -7,7 +7,7 @@
  * hear them and could not answer, and without its answers they could not bring it
  * up to date. Therefore every node sends its address, on each stream and again from time to time.
  * A node that does not find the sender in its configuration keeps a stream to it for as long as
- * these messages come.
+ * these messages come. If the sender was removed while it was away, the node tells it so.
  */
 #include <utlist.h>
 
@@ -51,6 +51,14 @@ static void compare_voters(struct node *n, uint64_t from, const Wire__Contact *w
 	}
 }
 
+/* A node opens its first session after it was added, and its number is not used again. */
+static bool was_removed(const struct node *n, uint64_t id)
+{
+	return state_member_uuid(n->state, id) != NULL &&
+	       raft_config_find(raft_config(n->raft), id) == NULL &&
+	       raft_config_find(raft_config_at(n->raft, raft_applied(n->raft)), id) == NULL;
+}
+
 void contacts_say(struct node *n, uint64_t to)
 {
 	const struct raft_server *self = raft_config_find(raft_config(n->raft), n->o.raft.id);
@@ -62,6 +70,7 @@ void contacts_say(struct node *n, uint64_t to)
 	}
 	contact.addr = (char *)(uintptr_t)self->addr; /* packed, not written to */
 	contact.applied = raft_applied(n->raft);
+	contact.removed = was_removed(n, to);
 	contact.answers_probes = true;
 	contact.voters = voters;
 	contact.n_voters = voters_at(n, contact.applied, voters);
@@ -143,6 +152,9 @@ void contacts_frame(struct node *n, uint64_t from, const Wire__Contact *w)
 	struct contact *other;
 
 	compare_voters(n, from, w);
+	if (w->removed) {
+		reach_told_removed(n, from);
+	}
 	if (raft_config_find(raft_config(n->raft), from) != NULL) {
 		return;
 	}
@@ -159,6 +171,9 @@ void contacts_frame(struct node *n, uint64_t from, const Wire__Contact *w)
 		TRACE(&n->o.raft.trace, TRACE_INFO, "contact", "id=%" PRIu64 " addr=%s", from,
 			c->addr);
 		contacts_keep_streams(n);
+	}
+	if (!w->removed && was_removed(n, from)) {
+		contacts_say(n, from);
 	}
 }
 

@@ -29,6 +29,7 @@ void health_tick(struct node *n)
 	Wire__Progress *behind[RAFT_SERVERS_MAX];
 	Wire__Health w = WIRE__HEALTH__INIT;
 	uint64_t unreached[RAFT_SERVERS_MAX], forwarded[RAFT_SERVERS_MAX];
+	uint64_t undialable[RAFT_SERVERS_MAX];
 	bool due, names_members;
 
 	if (n->now_ms < h->checked_ms + CHECK_MS) {
@@ -48,7 +49,9 @@ void health_tick(struct node *n)
 	w.n_unreached = reach_to_wire(n, LINK_FAULT_DOWN, unreached);
 	w.forwarded = forwarded;
 	w.n_forwarded = reach_to_wire(n, LINK_FAULT_FORWARDED, forwarded);
-	names_members = w.n_behind + w.n_unreached + w.n_forwarded > 0;
+	w.undialable = undialable;
+	w.n_undialable = reach_to_wire(n, LINK_FAULT_UNDIALABLE, undialable);
+	names_members = w.n_behind + w.n_unreached + w.n_forwarded + w.n_undialable > 0;
 	due = conditions_take_change(n) || names_members || h->named_members;
 	if (!due && (w.n_conditions == 0 || n->now_ms < h->sent_ms + REPEAT_MS)) {
 		return;

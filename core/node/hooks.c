@@ -236,8 +236,10 @@ static void on_queue(void *ctx, const struct queue_event *e)
 {
 	struct node *n = ctx;
 
-	n->messages_pushed += e->kind == QUEUE_PUSHED ? e->n : 0;
-	n->messages_done += e->kind == QUEUE_ACKED;
+	if (n->lease.opened != 0) { /* until then, the node replays the log */
+		n->messages_pushed += e->kind == QUEUE_PUSHED ? e->n : 0;
+		n->messages_done += e->kind == QUEUE_ACKED;
+	}
 	ages_note(&n->ages, state_index(n->state), state_unix_ms(n->state));
 	queues_event(n, e);
 	news_queue(n, e);

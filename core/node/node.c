@@ -187,6 +187,7 @@ void node_replace_state(struct node *n, struct state *fresh)
 {
 	uint64_t session = n->lease.session;
 
+	past_pause(n);
 	state_free(n->own->compaction.freeing);
 	n->own->compaction.freeing = n->state;
 	n->state = fresh;
@@ -195,7 +196,6 @@ void node_replace_state(struct node *n, struct state *fresh)
 	view_changed(n);
 	begin_ages(n);
 	news_restored(n);
-	past_restored(n);
 	if (!n->o.client) {
 		leader_role_changed(n);
 	}

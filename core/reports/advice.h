@@ -6,7 +6,7 @@
 
 #include "core/reports/problems.h"
 
-/* If a command of the table ends with NAME, the name of the queue or job takes the place of its
+/* If a command ends with NAME, the name of what has the problem takes the place of its
  * last word. The caller frees the text. */
 char *advice_for(const struct problem *p);
 

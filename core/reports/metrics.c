@@ -21,6 +21,8 @@
 #include "core/reports/cron.h"
 #include "core/reports/hangs.h"
 #include "core/reports/keys.h"
+#include "core/reports/news.h"
+#include "core/reports/past.h"
 #include "core/reports/problems.h"
 #include "core/reports/reach.h"
 #include "core/reports/took.h"
@@ -240,7 +242,13 @@ static void put_problem(struct scrape *s, const struct problem *p)
 
 	wire_buf_print(sample(s), "{problem=\"%s", row->name);
 	if (row->label != NULL && p->node != 0) {
+		const char *host = news_host(s->node, p->node);
+
 		wire_buf_print(&s->text, "\",%s=\"%" PRIu64, row->label, p->node);
+		if (host[0] != '\0') {
+			wire_buf_print(&s->text, "\",node_host=\"");
+			put_escaped(&s->text, host, strlen(host));
+		}
 	} else if (row->label != NULL) {
 		wire_buf_print(&s->text, "\",%s=\"", row->label);
 		put_escaped(&s->text, p->name.bytes, p->name.len);
@@ -373,7 +381,12 @@ static double age_of(const struct node *n, const struct core_queue_info *q)
 
 static double done_of(const struct node *n, const struct core_queue_info *q)
 {
-	return (double)q->done;
+	return (double)past_done(n, state_queue_of_serial(n->state, q->queue));
+}
+
+static double failed_of(const struct node *n, const struct core_queue_info *q)
+{
+	return (double)past_failed(n, state_queue_of_serial(n->state, q->queue));
 }
 
 static void put_queues(struct scrape *s)
@@ -470,8 +483,8 @@ static void put_http_failures(struct scrape *s)
 /* tests/unit/node/problem_table_test.c compares docs/reference/health.md with these rows. */
 static const struct metric metrics[] = {
 	{{"info", "version", "gauge", "Always 1."}, .put = put_info},
-	{{"problem", "problem, and node, queue, lock, key, host, token or setting", "gauge",
-		 "1 for each problem that this node reports, up to 100 of a type."},
+	{{"problem", "problem, and node with node_host, queue, lock, key, host, token or setting",
+		 "gauge", "1 for each problem that this node reports, up to 100 of a type."},
 		.put = put_problems},
 	{{"cut", "series", "gauge", "1: there are more problems, or queues, than have a series."},
 		.put = put_cut},
@@ -547,6 +560,9 @@ static const struct metric metrics[] = {
 	{{"queue_completed_total", "queue", "counter",
 		 "Messages of a queue that were finished since this node has started."},
 		.put = put_queues, .of_queue = done_of},
+	{{"queue_failed_total", "queue", "counter",
+		 "Deliveries of a queue that have failed since this node has started."},
+		.put = put_queues, .of_queue = failed_of},
 	{{"cron_last_success_timestamp_seconds", "cron_job", "gauge",
 		 "Unix time at which a job of coordctl cron has last succeeded; 0: never."},
 		.put = put_cron_jobs},

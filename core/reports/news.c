@@ -47,6 +47,27 @@ struct news {
 	struct departure departures[NEWS_DEPARTURES];
 };
 
+const char *news_host(const struct node *n, uint64_t node)
+{
+	const char *host = node == n->o.raft.id ? n->o.host : state_member_host(n->state, node);
+
+	for (size_t i = 0; i < NEWS_DEPARTURES && host[0] == '\0'; i++) {
+		if (n->news->departures[i].node == node) {
+			host = n->news->departures[i].host;
+		}
+	}
+	return host;
+}
+
+static void put_host(const struct node *n, struct json *j, const char *field, uint64_t node)
+{
+	const char *host = news_host(n, node);
+
+	if (host[0] != '\0') {
+		json_bytes(j, field, host, strlen(host));
+	}
+}
+
 /* Write "node", and "host" if it is known. `s` may be NULL. */
 static void put_machine(struct json *j, const struct session *s)
 {
@@ -295,6 +316,7 @@ static void note_departure(struct node *n, const struct session *s, bool opened)
 		oldest = d->unix_ms < oldest->unix_ms ? d : oldest;
 	}
 	if (!opened && s->client && s->host[0] != '\0') {
+		oldest->node = s->node;
 		memcpy(oldest->host, s->host, sizeof oldest->host);
 		oldest->unix_ms = state_unix_ms(n->state);
 	}
@@ -358,6 +380,7 @@ void news_session_lost(struct node *n, uint64_t session, const char *why)
 	name_held(j, table == NULL ? NULL : state_session(table, session), &held);
 	json_close(j, ']');
 	json_u64(j, "locks_lost", held);
+	put_host(n, j, "host", n->o.raft.id);
 	events_end(&n->news->events);
 }
 
@@ -376,6 +399,7 @@ void news_leader(struct node *n)
 	j = events_begin(&w->events, n->unix_ms, "leader.changed");
 	json_u64(j, "leader", leader);
 	json_u64(j, "term", term);
+	put_host(n, j, "leader_host", leader);
 	events_end(&w->events);
 }
 
@@ -386,6 +410,7 @@ static void tell_member(struct node *n, const char *event, const struct raft_ser
 	json_u64(j, "node", s->id);
 	json_string(j, "addr", s->addr);
 	json_bool(j, "voter", s->voter);
+	put_host(n, j, "host", s->id);
 	events_end(&n->news->events);
 }
 
@@ -509,6 +534,8 @@ void news_handover(struct node *n)
 		json_bytes(j, "queue", q->name, q->name_len);
 		json_u64(j, "from", from);
 		json_u64(j, "to", to);
+		put_host(n, j, "from_host", from);
+		put_host(n, j, "to_host", to);
 		events_end(&n->news->events);
 		told++;
 	}
@@ -560,6 +587,7 @@ void news_time(struct node *n)
 	j = events_begin(&n->news->events, n->unix_ms, "node.started");
 	json_u64(j, "node", n->o.raft.id);
 	json_string(j, "version", n->o.version);
+	put_host(n, j, "host", n->o.raft.id);
 	events_end(&n->news->events);
 }
 

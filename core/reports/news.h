@@ -11,12 +11,15 @@
 
 /* A host whose client has left, and on which no session was opened since. */
 struct departure {
+	uint64_t node;
 	char host[STATE_HOST_MAX + 1];
 	uint64_t unix_ms; /* 0: the slot is free */
 };
 
 /* The latest NEWS_DEPARTURES of them. */
 const struct departure *news_departures(const struct node *n);
+/* The host name of a member or a client, also of one among the departures; "": unknown. */
+const char *news_host(const struct node *n, uint64_t node);
 
 void news_init(struct node *n);
 /* The node has read its log, which has these members. Older changes are not reported again. */

@@ -15,8 +15,8 @@
 #define SAMPLES 180u
 #define SAMPLE_EVERY_MS 20000u /* times SAMPLES: an hour */
 #define QUEUES_MAX 500u
-/* Queues that are looked at for one sample. There may be a million. */
-#define EXAMINED_MAX 10000u
+/* Queues that are looked at for one sample. There may be a million. As in metrics.c. */
+#define EXAMINED_MAX 20000u
 
 struct job_counts {
 	uint64_t done;
@@ -34,10 +34,10 @@ struct queue_samples {
 
 struct queue_past {
 	uint64_t queue;
-	uint64_t done, died;           /* the queue's counters at the last sample */
-	uint64_t all_done;             /* since this node started, up to the last sample */
-	uint64_t failed;               /* deliveries since the last sample */
+	uint64_t done, failed, died;   /* the queue's counters at the last sample */
+	uint64_t all_done, all_failed; /* since this node started, up to the last sample */
 	struct queue_samples *samples; /* owned; NULL: all are 0 */
+	bool of_former_server;         /* the counters of the queue, on a client */
 	bool examined, chosen;         /* only in sample() */
 	UT_hash_handle hh;             /* past->queues */
 };
@@ -80,6 +80,7 @@ static struct queue_past *find_or_add(struct past *p, const struct queue *q)
 	if (known == NULL && HASH_COUNT(p->queues) < EXAMINED_MAX) {
 		known = TABLE_NEW(p->queues, queue, q->serial);
 		known->done = p->saw_all ? 0 : q->n_done;
+		known->failed = p->saw_all ? 0 : q->n_failed;
 		known->died = p->saw_all ? 0 : q->n_died;
 	}
 	return known;
@@ -95,7 +96,7 @@ static struct job_counts since_sample(const struct past *p, const struct queue *
 	}
 	known = known != NULL ? known : &new_queue;
 	return (struct job_counts){.done = q->n_done - MIN(known->done, q->n_done),
-		.failed = known->failed,
+		.failed = q->n_failed - MIN(known->failed, q->n_failed),
 		.died = q->n_died - MIN(known->died, q->n_died)};
 }
 
@@ -106,23 +107,16 @@ uint64_t past_done(const struct node *n, const struct queue *q)
 	return (known != NULL ? known->all_done : 0) + since_sample(n->past, q).done;
 }
 
+uint64_t past_failed(const struct node *n, const struct queue *q)
+{
+	const struct queue_past *known = find(n->past, q);
+
+	return (known != NULL ? known->all_failed : 0) + since_sample(n->past, q).failed;
+}
+
 static bool has_any(struct job_counts c)
 {
 	return c.done > 0 || c.failed > 0 || c.died > 0;
-}
-
-void past_queue_event(struct node *n, const struct queue_event *e)
-{
-	struct queue_past *known = e->kind == QUEUE_FAILED ? find_or_add(n->past, e->queue) : NULL;
-
-	if (known != NULL) {
-		known->failed++;
-	}
-}
-
-void past_restored(struct node *n)
-{
-	n->past->counting = false;
 }
 
 static void examine(const struct node *n, struct turns *queues)
@@ -138,13 +132,49 @@ static void restart_counts(struct past *p, const struct turns *queues)
 		struct queue_past *known = find_or_add(p, q);
 
 		if (known != NULL) {
-			known->all_done += since_sample(p, q).done;
+			const struct job_counts counts = since_sample(p, q);
+
+			known->all_done += counts.done;
+			known->all_failed += counts.failed;
 			known->done = q->n_done;
 			known->died = q->n_died;
-			known->failed = 0;
+			known->failed = q->n_failed;
 		}
 	}
 	p->saw_all = !queues->cut;
+}
+
+static void restart_all_counts(struct node *n)
+{
+	CLEANUP(turns_fini) struct turns queues = {0};
+
+	examine(n, &queues);
+	restart_counts(n->past, &queues);
+}
+
+void past_pause(struct node *n)
+{
+	restart_all_counts(n);
+	n->past->counting = false;
+}
+
+void past_feed_resumes(struct node *n)
+{
+	restart_all_counts(n);
+	for (struct queue_past *known = n->past->queues; known != NULL; known = known->hh.next) {
+		known->of_former_server = true;
+	}
+}
+
+void past_queue_event(struct node *n, const struct queue_event *e)
+{
+	struct queue_past *known = n->o.client ? find(n->past, e->queue) : NULL;
+
+	if (known != NULL && known->of_former_server) {
+		known->of_former_server = false;
+		known->done = e->queue->n_done;
+		known->failed = e->queue->n_failed;
+	}
 }
 
 /* --- samples ------------------------------------------------------------------------------ */
@@ -242,10 +272,7 @@ void past_tick(struct node *n)
 	struct past *p = n->past;
 
 	if (!p->counting && n->lease.state == LEASE_LIVE) {
-		CLEANUP(turns_fini) struct turns queues = {0};
-
-		examine(n, &queues);
-		restart_counts(p, &queues);
+		restart_all_counts(n);
 		p->counting = true;
 	}
 	/* Before its first session, a node has not replayed its log, and its queues seem empty. */

@@ -14,11 +14,16 @@ void past_tick(struct node *n);
 void past_fini(struct node *n);
 
 void past_queue_event(struct node *n, const struct queue_event *e);
-/* The node has a new state, whose counters do not continue those of the old one. */
-void past_restored(struct node *n);
+/* The node is about to get a new state, whose counters do not continue those of the old one. */
+void past_pause(struct node *n);
+/* This client keeps its state, but each queue gets the counters of another server with its next
+ * event. */
+void past_feed_resumes(struct node *n);
 
 /* The jobs that were done since this node started, without those of its replayed log. */
 uint64_t past_done(const struct node *n, const struct queue *q);
+/* The same for failed deliveries. */
+uint64_t past_failed(const struct node *n, const struct queue *q);
 
 /* The samples: how many messages each queue had, how many of its jobs were done or failed, and how
  * many requests waited for locks. */

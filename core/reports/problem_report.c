@@ -6,6 +6,7 @@
 #include "core/json.h"
 #include "core/reports/advice.h"
 #include "core/reports/keys.h"
+#include "core/reports/news.h"
 #include "core/reports/problems.h"
 
 #define ENTRIES_MAX 100u /* the report also has the number of the others */
@@ -100,12 +101,48 @@ static void collect(struct entries *all, const struct turn *found)
 	}
 }
 
+/* Texts call a member "node N", also those that other machines have sent. */
+static bool mentions(const char *text, uint64_t member)
+{
+	static const char word[] = "node ";
+
+	while ((text = strstr(text, word)) != NULL) {
+		text += strlen(word);
+		if (strtoull(text, NULL, 10) == member) {
+			return true;
+		}
+	}
+	return false;
+}
+
+/* Add the host names of the members that an entry calls by their numbers. */
+static void add_hosts(const struct node *n, cJSON *to, const struct problem *p, const char *text)
+{
+	const struct raft_config *members = node_members(n);
+	cJSON *hosts = NULL;
+
+	for (size_t i = 0; i < members->n; i++) {
+		const uint64_t id = members->servers[i].id;
+		const char *host = news_host(n, id);
+
+		if (host[0] != '\0' && (id == p->node || mentions(text, id))) {
+			cJSON *row = cJSON_CreateObject();
+
+			hosts = hosts != NULL ? hosts : cJSON_AddArrayToObject(to, "hosts");
+			(void)cJSON_AddNumberToObject(row, "node", (double)id);
+			add_bytes(row, "host", host, strlen(host));
+			(void)cJSON_AddItemToArray(hosts, row);
+		}
+	}
+}
+
 /* "on node 1, node 2 and 7 more, the disk ..." */
 static void add_entry(const struct node *n, cJSON *list, const struct entry *e)
 {
 	const size_t named = MIN(e->n_machines, MACHINES_NAMED);
 	char machine[STATE_HOST_MAX + 1];
 	struct wire_buf text = {0};
+	cJSON *json;
 
 	for (size_t i = 0; i < named; i++) {
 		const char *before = i + 1 == e->n_machines ? " and " : ", ";
@@ -118,7 +155,9 @@ static void add_entry(const struct node *n, cJSON *list, const struct entry *e)
 	}
 	wire_buf_print(&text, "%s%s", named > 0 ? ", " : "", e->problem->text);
 	wire_buf_append(&text, "", 1);
-	(void)cJSON_AddItemToArray(list, json_of(e->problem, (const char *)text.data));
+	json = json_of(e->problem, (const char *)text.data);
+	add_hosts(n, json, e->problem, (const char *)text.data);
+	(void)cJSON_AddItemToArray(list, json);
 	wire_buf_fini(&text);
 }
 

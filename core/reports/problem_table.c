@@ -9,10 +9,18 @@
 #include <string.h>
 
 static const struct problem_row rows[PROBLEMS_] = {
+	[PROBLEM_NODE_REMOVED] = {"node_removed", "cluster", "node", PROBLEM_CRITICAL,
+		SEEN_DIFFERENTLY, "CoordfsNodeRemoved", "30s",
+		"this node was removed from the cluster while it was away",
+		"stop its coordd. To use the machine again, empty its --dir, and let it join as a "
+		"new node",
+		.cause = "the asked node knows no leader, and a member has told it of its removal",
+		.see = "guide/maintain.md#add-a-node"},
 	[PROBLEM_NO_MAJORITY] = {"no_majority", "cluster", NULL, PROBLEM_CRITICAL, SEEN_DIFFERENTLY,
 		"CoordfsNoLeader", "30s",
 		"no majority of the nodes answers: locks, messages and changes wait until one does",
-		"start the voters that are down, or repair the network between them",
+		"start the voters that are down, or repair the network between them. If most are "
+		"lost for good, restore a backup",
 		.cause = "the asked node knows no leader",
 		.see = "guide/troubleshoot.md#there-is-no-leader"},
 	[PROBLEM_NO_SESSION] = {"no_session", "cluster", NULL, PROBLEM_CRITICAL, SEEN_DIFFERENTLY,
@@ -49,6 +57,14 @@ static const struct problem_row rows[PROBLEMS_] = {
 		.cause = "two nodes have not reached each other for 3 seconds. A third one "
 			 "forwards their channel, so work goes on while that node runs",
 		.see = "reference/repairs.md#a-node-is-not-reached"},
+	[PROBLEM_MEMBER_UNDIALABLE] = {"member_undialable", "node", "node", PROBLEM_WARNING,
+		SEEN_BY_ALL, "CoordfsMemberUndialable", "5m", "cannot be dialled at its address",
+		"check its name in DNS, its firewall and its --listen. If its address has changed "
+		"for good, run `coordctl leave` there, and let it join again",
+		.cause = "a node has a channel to a voter, but has failed three times in a row to "
+			 "open another one. Clients may not reach that voter either, and two such "
+			 "voters cannot reach each other",
+		.see = "reference/repairs.md#a-node-is-not-reached"},
 	[PROBLEM_CATCHING_UP] = {"catching_up", "node", "node", PROBLEM_WARNING, SEEN_BY_ALL,
 		"CoordfsNodeBehind", "5m", "is catching up",
 		"wait. If there is no progress, check its disk and its link to the leader",
@@ -82,9 +98,10 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"CoordfsDirRemoved", "0s",
 		"the data directory is gone or incomplete: coordd would not find its data at the "
 		"next start",
-		"move back what was moved within one file system. Otherwise run `coordctl backup` "
-		"before coordd stops, and replace this node, or restore if no other has the data. "
-		"A client needs only a stop and a start",
+		"move back what was moved within one file system. Otherwise run `coordctl backup "
+		"FILE` before coordd stops, on another server if there is one, and replace this "
+		"node, or restore if no other has the data. If no backup succeeds, copy values and "
+		"jobs from the mount. A client needs only a stop and a start",
 		.cause = "`--dir`, or a file of the log in it, was removed, moved or replaced "
 			 "while coordd runs, or `identity` is missing",
 		.see = "guide/maintain.md#replace-a-dead-node"},
@@ -122,7 +139,7 @@ static const struct problem_row rows[PROBLEMS_] = {
 		.see = "reference/repairs.md#messages-are-damaged-or-lost"},
 	[PROBLEM_BACKUP_FAILED] = {"backup_failed", "backup", "node", PROBLEM_WARNING,
 		SEEN_BY_MACHINE, "CoordfsBackupFailed", "0s", "the last backup has failed",
-		"remove the cause, and run `coordctl backup` on that node again",
+		"remove the cause, and run `coordctl backup FILE` on that node again",
 		.cause = "the node's last backup since its start could not be made, delivered or "
 			 "saved"},
 	[PROBLEM_QUOTA] = {"quota", "store", "node", PROBLEM_CRITICAL, SEEN_BY_MACHINE,
@@ -302,8 +319,9 @@ static const struct problem_row rows[PROBLEMS_] = {
 		.cause = "`--http-cert` or `--store-cert` expires within 14 days, or has expired"},
 	[PROBLEM_TOKEN_EXPIRES] = {"token_expires", "token", "token", PROBLEM_WARNING, SEEN_BY_ALL,
 		"CoordfsTokenExpires", "0s", "expires soon, or has expired",
-		"make a new token of this name with `coordctl token --replace`, hand it out, and "
-		"run `coordctl token revoke --old`",
+		"on a server, make a new token with `coordctl token --client --replace --name "
+		"NAME` (--http for an HTTP token), hand it out, and run `coordctl token revoke "
+		"--old NAME`",
 		.cause =
 			"a token expires within 14 days, or has expired and is still listed. Nodes "
 			"report the tokens of the cluster, and each machine those of its own file"},
@@ -341,10 +359,11 @@ static const struct problem_row rows[PROBLEMS_] = {
 			 "not named"},
 	[PROBLEM_QUEUE_STUCK] = {"queue_stuck", "queue", "queue", PROBLEM_CRITICAL, SEEN_BY_ALL,
 		"CoordfsQueueStuck", "5m", "nobody finishes its messages",
-		"start a worker. If workers hang, end them, or give the queue a timeout",
+		"start a worker. If workers hang, end them, or give the queue a timeout that is "
+		"longer than any job, as with `coordctl queue set --timeout 1h NAME`",
 		.cause = "a message has waited for `--worry-after` (2 minutes), and the queue has "
-			 "no reader, or every worker has been on one job for that long. A queue "
-			 "that waits for its `rate` is not stuck"},
+			 "no reader, or it has no `timeout` and every worker has been on one job "
+			 "for ten times that long. A queue that waits for its `rate` is not stuck"},
 	[PROBLEM_QUEUE_PAUSED] = {"queue_paused", "queue", "queue", PROBLEM_WARNING, SEEN_BY_ALL,
 		"CoordfsQueuePaused", "1h", "is paused, and messages wait",
 		"run `coordctl queue resume NAME`",
@@ -364,7 +383,8 @@ static const struct problem_row rows[PROBLEMS_] = {
 	[PROBLEM_CRON_JOB] = {"cron_job", "cron job", "key", PROBLEM_WARNING, SEEN_BY_ALL,
 		"CoordfsCronJob", "0s", "the job has failed, or has missed its time",
 		"see its runs with `coordctl cron log NAME`, and start it with `coordctl cron run "
-		"NAME`. If its machines are gone for good, use `coordctl cron forget NAME`",
+		"NAME` once a machine runs its crontab. If its machines are gone for good, use "
+		"`coordctl cron forget NAME`",
 		.cause = "a job of `coordctl cron` has failed, lost its machine, or missed a time "
 			 "by more than its grace time, and has not succeeded since. Or its "
 			 "notification fails"},
@@ -387,11 +407,12 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"if the job hangs, end its worker, or give the queue a timeout. If the worker is "
 		"idle, it polls before it reads, as BusyBox does, and so never finishes its last "
 		"job: use `coordctl queue run`",
-		.cause = "a worker has had a message for `--worry-after`, without holding up all "
-			 "others"},
+		.cause = "a worker has had a message for `--worry-after`, and for longer than the "
+			 "`timeout` of the queue, if any"},
 	[PROBLEM_LOCK_WAIT] = {"lock_wait", "lock", "lock", PROBLEM_NOTICE, SEEN_BY_ALL,
 		"CoordfsLockWait", "1h", "programs have waited for long",
-		"if the holder hangs, end it: `coordctl lock list` names it",
+		"if the holder hangs, end it: `coordctl lock list` names it. If it has ended and "
+		"left the lock behind, run `coordctl lock break NAME`",
 		.cause = "a program has waited for `--worry-after` for a lock, unless that is "
 			 "called `leader`, or ends in `-leader`, `.leader` or `_leader`"},
 	[PROBLEM_CLIENT_GONE] = {"client_gone", "client", "host", PROBLEM_NOTICE, SEEN_BY_ALL,

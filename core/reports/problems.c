@@ -33,6 +33,8 @@
 #define STALLED_MS 5000u /* without progress; arbitrary */
 /* A host without a client is reported until so many times --worry-after have passed. Arbitrary. */
 #define GONE_WORRIES UINT64_C(30)
+/* Without a timeout, a job counts as hung after so many times --worry-after. Arbitrary. */
+#define HUNG_WORRIES UINT64_C(10)
 
 struct problems {
 	const struct node *node;
@@ -107,18 +109,23 @@ static bool is_long_ago(const struct node *n, uint64_t unix_ms)
 	return n->unix_ms >= unix_ms + n->o.worry_ms;
 }
 
-const char *problems_machine(const struct node *n, uint64_t id, char ret_text[STATE_HOST_MAX + 1])
+static const char *machine_text(
+	const struct node *n, uint64_t id, const char *host, char ret_text[STATE_HOST_MAX + 1])
 {
 	static const char plain[] =
 		"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-";
-	const struct session *s = state_session_of_node(n->state, id);
 
-	if (s != NULL && s->client) {
-		return s->host[0] != '\0' && s->host[strspn(s->host, plain)] == '\0' ? s->host
-										     : "a client";
+	if (id != 0 && state_member_uuid(n->state, id) == NULL &&
+		raft_config_find(node_members(n), id) == NULL) {
+		return host[0] != '\0' && host[strspn(host, plain)] == '\0' ? host : "a client";
 	}
 	(void)snprintf(ret_text, STATE_HOST_MAX + 1, "node %" PRIu64, id);
 	return ret_text;
+}
+
+const char *problems_machine(const struct node *n, uint64_t id, char ret_text[STATE_HOST_MAX + 1])
+{
+	return machine_text(n, id, news_host(n, id), ret_text);
 }
 
 /* --- nodes -------------------------------------------------------------------------------- */
@@ -151,6 +158,7 @@ static void find_link(const struct problems *p, const struct raft_server *s)
 {
 	const uint64_t down = reach_witness(p->node, s->id, LINK_FAULT_DOWN);
 	const uint64_t forwarded = reach_witness(p->node, s->id, LINK_FAULT_FORWARDED);
+	const uint64_t dialler = reach_witness(p->node, s->id, LINK_FAULT_UNDIALABLE);
 	char name[24];
 
 	if (down != 0 && down != p->node->o.raft.id) {
@@ -161,6 +169,9 @@ static void find_link(const struct problems *p, const struct raft_server *s)
 			"node %" PRIu64
 			" does not reach it at %s, and depends on a third node to forward",
 			forwarded, s->addr);
+	} else if (dialler != 0) {
+		add(p, of_member(PROBLEM_MEMBER_UNDIALABLE, s->id, name),
+			"node %" PRIu64 " cannot dial it at %s", dialler, s->addr);
 	}
 }
 
@@ -216,6 +227,14 @@ static void find_cluster(struct problems *p)
 
 	if (obstacle == PROBLEM_NO_SERVER) {
 		add_plain(p, 0, PROBLEM_NO_SERVER, n->env->server_fault(n->env->ctx));
+		return;
+	}
+	if (obstacle == PROBLEM_NO_MAJORITY && reach_is_removed(n)) {
+		const struct problem_row *row = problem_row(PROBLEM_NODE_REMOVED);
+
+		add_plain(p, n->o.raft.id, PROBLEM_NODE_REMOVED, "");
+		add(p, (struct problem){.what = obstacle, .advice = row->advice},
+			"no majority of the nodes answers a node that was removed");
 		return;
 	}
 	if (own != NULL && !node_lives(n)) {
@@ -378,7 +397,11 @@ static void find_expiry(const struct problems *p, const struct core_token *t, bo
 			       "remove the token there";
 	} else if (has_lasting_successor(p->node, t)) {
 		found.advice = "hand out the newer token that this name already has, and run "
-			       "`coordctl token revoke --old`";
+			       "`coordctl token revoke --old NAME`";
+	} else if (t->http) {
+		found.advice =
+			"on a server, make a new token with `coordctl token --http --replace "
+			"--name NAME`, hand it out, and run `coordctl token revoke --old NAME`";
 	}
 	if (token_has_expired(t, now_ms)) {
 		add(p, found, "has expired: its %s are refused", users);
@@ -426,7 +449,8 @@ static struct problem of_queue(enum core_problem what, const struct queue *q)
 	return (struct problem){.what = what, .name = {q->name, q->name_len}};
 }
 
-/* A long job is critical only if it holds up others: all workers have one, and messages wait. */
+/* A job within the timeout of its queue is well. A long one is critical only if no timeout will end
+ * it, and it holds up others: all workers have one, and messages wait. */
 static void find_long_job(const struct problems *p, const struct queue *q,
 	const struct core_queue_counts *counts, const struct core_queue_worker *w)
 {
@@ -435,14 +459,15 @@ static void find_long_job(const struct problems *p, const struct queue *q,
 	struct problem found = of_queue(PROBLEM_LONG_JOB, q);
 	char machine[STATE_HOST_MAX + 1], job[STATE_HOST_MAX + 128];
 
-	if (w->age_ms < n->o.worry_ms) {
+	if (w->age_ms < MAX(n->o.worry_ms, q->attr.timeout_ms)) {
 		return;
 	}
 	found.worker = w->worker.name[0] != '\0' ? &w->worker : NULL;
 	(void)snprintf(job, sizeof job, "a worker on %s has had message %" PRIu64 " for %s",
 		problems_machine(n, w->node, machine), w->id, span_of(w->age_ms).text);
-	if (counts->consumers == 0 && counts->newest_ms >= n->o.worry_ms &&
-		waiting > q->n_retrying && !q->attr.paused && !queue_waits_for_rate(n, q)) {
+	if (q->attr.timeout_ms == 0 && counts->consumers == 0 &&
+		counts->newest_ms >= HUNG_WORRIES * n->o.worry_ms && waiting > q->n_retrying &&
+		!q->attr.paused && !queue_waits_for_rate(n, q)) {
 		found.what = PROBLEM_QUEUE_STUCK;
 		add(p, found, "nothing completes: %" PRIu64 " %s, and %s", waiting,
 			waiting == 1 ? "message waits" : "messages wait", job);
@@ -615,7 +640,7 @@ static void add_lock_wait(const struct problems *p, const struct lock *l, struct
 		"%zu %s, the first for %s; %s has had it for %s", w.n,
 		w.n == 1 ? "program waits" : "programs wait",
 		span_since(n, w.first->since_unix_ms).text,
-		problems_machine(n, s != NULL ? s->node : 0, machine),
+		s != NULL ? machine_text(n, s->node, s->host, machine) : "another program",
 		span_since(n, holder == NULL ? n->unix_ms : holder->since_unix_ms).text);
 }
 

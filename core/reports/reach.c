@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "include/coordfs/problem_table.h"
 #include "core/reports/progress.h"
 
 #define LOOK_MS 250u /* between two looks at all members; arbitrary */
@@ -20,6 +21,7 @@ struct away {
 	uint64_t id;
 	bool away;
 	bool warned;
+	bool undialable;
 	uint64_t since_ms;     /* when it was reached last */
 	uint64_t forwarded_ms; /* since when its channel is forwarded; 0: it is not */
 };
@@ -37,6 +39,7 @@ struct reach {
 	struct away members[RAFT_SERVERS_MAX];
 	uint64_t others[RAFT_SERVERS_MAX]; /* nodes with another list of nodes */
 	size_t n_others;
+	bool removed;                                     /* reach_told_removed() */
 	struct told told[LINK_FAULTS_][RAFT_SERVERS_MAX]; /* in the order of the configuration */
 };
 
@@ -100,6 +103,23 @@ void reach_told_list(struct node *n, uint64_t from, bool differs)
 		TRACE(&n->o.raft.trace, TRACE_WARN, "peer.other_list",
 			"id=%" PRIu64 " reason=\"" OTHER_LIST "\" next=\"" SAME_LIST "\"", from);
 	}
+}
+
+/* --- a removal that this node has missed -------------------------------------------------- */
+
+void reach_told_removed(struct node *n, uint64_t from)
+{
+	if (!n->reach->removed && !n->stopping && node_leader(n) == 0) {
+		n->reach->removed = true;
+		TRACE(&n->o.raft.trace, TRACE_WARN, "node.not_member",
+			"from=%" PRIu64 " text=\"%s\"", from,
+			problem_row(PROBLEM_NODE_REMOVED)->summary);
+	}
+}
+
+bool reach_is_removed(const struct node *n)
+{
+	return n->reach->removed;
 }
 
 /* --- what is wrong ------------------------------------------------------------------------- */
@@ -234,19 +254,23 @@ static struct away look(const struct node *n, const struct raft_server *s, struc
 	struct away now = before;
 
 	if (reach_member(n, s, &t)) {
+		const enum peer_fault fault = n->env->fault(n->env->ctx, s->id);
+
 		if (before.warned) {
 			TRACE(&n->o.raft.trace, TRACE_INFO, "peer.reached",
 				"id=%" PRIu64 " addr=%s after_ms=%" PRIu64, s->id, s->addr,
 				n->now_ms - before.since_ms);
 		}
-		now = (struct away){.id = s->id};
-		if (n->env->fault(n->env->ctx, s->id) == PEER_FORWARDED) {
+		now = (struct away){
+			.id = s->id, .undialable = s->voter && fault == PEER_UNDIALABLE};
+		if (fault == PEER_FORWARDED) {
 			now.forwarded_ms =
 				before.forwarded_ms != 0 ? before.forwarded_ms : n->now_ms;
 		}
 		return now;
 	}
 	now.forwarded_ms = 0;
+	now.undialable = false;
 	if (!now.away) {
 		now.away = true;
 		now.since_ms = n->now_ms - MIN(t.silent_ms, n->now_ms);
@@ -270,6 +294,7 @@ void reach_tick(struct node *n)
 		return;
 	}
 	r->looked_ms = n->now_ms;
+	r->removed = r->removed && node_leader(n) == 0;
 	for (size_t i = 0; i < config->n; i++) {
 		now[i] = look(n, &config->servers[i], find(r, config->servers[i].id));
 	}
@@ -283,6 +308,9 @@ static bool has_fault(const struct node *n, struct away link, enum link_fault fa
 {
 	if (fault == LINK_FAULT_DOWN) {
 		return link.warned && link.id != n->o.raft.id;
+	}
+	if (fault == LINK_FAULT_UNDIALABLE) {
+		return link.undialable;
 	}
 	return link.forwarded_ms != 0 && n->now_ms >= link.forwarded_ms + REACH_WARN_MS;
 }
@@ -328,6 +356,7 @@ void reach_from_wire(struct node *n, const Wire__Health *w)
 	if (raft_config_find(node_members(n), w->node) != NULL) {
 		take_told(n, w->node, LINK_FAULT_DOWN, w->unreached, w->n_unreached);
 		take_told(n, w->node, LINK_FAULT_FORWARDED, w->forwarded, w->n_forwarded);
+		take_told(n, w->node, LINK_FAULT_UNDIALABLE, w->undialable, w->n_undialable);
 	}
 }
 

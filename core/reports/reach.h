@@ -30,6 +30,7 @@ enum member_state {
 enum link_fault {
 	LINK_FAULT_DOWN,
 	LINK_FAULT_FORWARDED,
+	LINK_FAULT_UNDIALABLE,
 	LINK_FAULTS_
 };
 
@@ -40,6 +41,10 @@ void reach_tick(struct node *n);
 /* A node has said which nodes form the cluster. `differs`: this node was started with another list.
  */
 void reach_told_list(struct node *n, uint64_t from, bool differs);
+/* A node has said that this one was removed. That counts only while this one has no leader: a node
+ * that was started with another list may be wrong. */
+void reach_told_removed(struct node *n, uint64_t from);
+bool reach_is_removed(const struct node *n);
 /* Does this node reach the member? `ret_trouble` says what is wrong with the member, which can also
  * be the case if it is reached. */
 bool reach_member(

@@ -13,6 +13,7 @@
 #include "core/reports/conditions.h"
 #include "core/reports/listings.h"
 #include "core/reports/metrics.h"
+#include "core/reports/news.h"
 #include "core/reports/past.h"
 #include "core/reports/problems.h"
 #include "core/reports/progress.h"
@@ -39,11 +40,11 @@ static void add_bytes(cJSON *object, const char *name, const char *bytes, size_t
 	(void)cJSON_AddRawToObject(object, name, text);
 }
 
-/* Nodes of older releases tell no host name. `s` may be NULL. */
-static void add_host(cJSON *object, const char *name, const struct session *s)
+/* Nodes of older releases tell no host name. */
+static void add_host(cJSON *object, const char *host)
 {
-	if (s != NULL && s->host[0] != '\0') {
-		add_bytes(object, name, s->host, strlen(s->host));
+	if (host[0] != '\0') {
+		add_bytes(object, "host", host, strlen(host));
 	}
 }
 
@@ -187,7 +188,7 @@ static void report_nodes(const struct node *n, cJSON *root)
 		const struct session *session = state_session_of_node(n->state, s->id);
 		cJSON *row = add_server(list, s);
 
-		add_host(row, "host", session);
+		add_host(row, news_host(n, s->id));
 		(void)cJSON_AddBoolToObject(row, "live", session != NULL);
 		report_reach(n, row, s);
 		report_progress(n, row, s->id);
@@ -255,7 +256,7 @@ static void list_sessions(const struct node *n, cJSON *root, const char *field, 
 		add_u64(row, "id", s->id);
 		add_u64(row, "incarnation", s->incarnation);
 		add_u64(row, "node", s->node);
-		add_host(row, "host", s);
+		add_host(row, s->host);
 		add_u64(row, "ttl_ms", s->ttl_ms);
 		add_u64(row, "opened", s->opened_unix_ms);
 		add_u64(row, "claims", s->n_claims);

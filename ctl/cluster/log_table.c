@@ -272,6 +272,11 @@ const struct log_row log_rows[] = {
 		"the file DIR/mount-point could not be written. If a later start fails, the bare "
 		"mount point may take local files",
 		"check the disk of --dir for room, free inodes and permissions"},
+	{"node.not_member", "warning",
+		"the node from= says that this one was removed from the cluster while it was away",
+		"stop coordd. To use the machine again, empty its directory, and let it join as a "
+		"new node",
+		.see = "guide/maintain.md#add-a-node"},
 	{"node.not_remembered", "error",
 		"this node could not note the identity of the node id= on its disk, and does not "
 		"admit that node until it can",
@@ -419,7 +424,9 @@ const struct log_row log_rows[] = {
 	{"session.lost", "warning",
 		"this machine has lost its session, and with it all its locks and messages in "
 		"flight. With why=lease-ran-out, no leader has answered for the TTL; "
-		"why=clean-shutdown is a normal stop",
+		"why=clean-shutdown is a normal stop. round_trips_ms= has the last keep-alives "
+		"that were answered, the newest last. loop_stall_ms= and disk_stall_ms= are the "
+		"longest recent stalls of coordd and of a write to its log",
 		"unless it was a stop, look before this line for peer.down, elections, and pauses "
 		"of the machine. If such pauses are normal, raise --ttl",
 		.see = "guide/troubleshoot.md#programs-get-sigterm-or-eio-on-lock-files"},

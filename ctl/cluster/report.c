@@ -161,6 +161,20 @@ static char *title_of(const cJSON *problem)
 	return title;
 }
 
+/* "Node 1 is n1, node 3 is n3." Scripts match the line of the problem, so this is another one. */
+static void print_hosts(const cJSON *hosts)
+{
+	const cJSON *row;
+
+	cJSON_ArrayForEach(row, hosts)
+	{
+		CLEANUP(freep) char *host = table_name(ctl_text(row, "host"));
+
+		(void)printf("%s %.0f is %s%s", row == hosts->child ? "  Node" : ", node",
+			ctl_number(row, "node"), host, row->next == NULL ? ".\n" : "");
+	}
+}
+
 static void print_problems(const cJSON *report)
 {
 	const cJSON *problems = cJSON_GetObjectItemCaseSensitive(report, "problems");
@@ -176,6 +190,8 @@ static void print_problems(const cJSON *report)
 			ctl_text(problem, "text"));
 		if (cJSON_HasObjectItem(problem, "worker")) {
 			print_worker(cJSON_GetObjectItemCaseSensitive(problem, "worker"));
+		} else {
+			print_hosts(cJSON_GetObjectItemCaseSensitive(problem, "hosts"));
 		}
 		if (cJSON_HasObjectItem(problem, "advice")) {
 			(void)printf("  Next step: %s.\n", ctl_text(problem, "advice"));
@@ -196,6 +212,22 @@ static void print_problems(const cJSON *report)
 	}
 }
 
+/* This is no problem of the report, so that `status --check` accepts such a cluster. */
+static void warn_of_two_voters(const cJSON *nodes)
+{
+	const cJSON *node;
+	unsigned voters = 0;
+
+	cJSON_ArrayForEach(node, cJSON_GetObjectItemCaseSensitive(nodes, "nodes"))
+	{
+		voters += ctl_is(node, "voter");
+	}
+	if (voters == 2) {
+		(void)puts("There are only two voters: the loss of either stops the cluster. Add a "
+			   "third.\n");
+	}
+}
+
 static void print_total(const cJSON *report, const char *field, const char *noun)
 {
 	const double total = ctl_number(report, field);
@@ -209,6 +241,7 @@ static void print_status(const struct answer *a)
 	const double clients = ctl_number(a[NODES].json, "clients");
 
 	print_problems(a[PROBLEMS].json);
+	warn_of_two_voters(a[NODES].json);
 	print_nodes(a[NODES].json, raft);
 	if (clients > 0) {
 		(void)printf("%.0f %s: 'coordctl clients [PATTERN]' has the names\n", clients,

@@ -25,7 +25,7 @@ static const char report_sentences[] = " reason text ";
 static const char log_fields[] = " addr advice cause connect copies dir effect error fault file "
 				 "from host how key listen lock "
 				 "mount name needs next only path program queue reason role server "
-				 "status store text to token "
+				 "round_trips_ms status store text to token "
 				 "what why ";
 
 /* Options whose values are shown. Those for a file with a secret are missing on purpose: people

@@ -76,6 +76,7 @@ unit_tests = [
   ['node/events', 'core'],
   ['node/handoff_node', 'core', [], node_world],
   ['node/hangs', 'core', [], node_world],
+  ['node/alarms', 'core', [], node_world],
   ['node/health', 'core', ['-Wl,--wrap=json_open'], node_world],
   ['node/killed', 'core', [], node_world],
   ['node/delayed_grants', 'core', [], node_world],

@@ -37,5 +37,7 @@ export function showNodes(nodes, raft, clients) {
 		return el('li', {node: n.id, class: ['dead', 'unreachable'].includes(n.state) ? 'dead' : null},
 			el('span', {class: what === 'leader' ? 'what leads' : 'what'}, what),
 			el('b', {}, `Node ${n.id}`), el('small', {}, n.host && [name(n.host), ' · '], n.addr, n.self ? ' · this one' : ''));
-	}), nodes.clients > 0 && clientsCard(nodes.clients, clients));
+	}), nodes.clients > 0 && clientsCard(nodes.clients, clients),
+	nodes.nodes.filter((/** @type {any} */ n) => n.voter).length === 2
+		&& el('li', {node: 0}, el('b', {}, 'Only two voters'), el('small', {}, 'The loss of either stops the cluster')));
 }

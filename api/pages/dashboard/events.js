@@ -11,6 +11,8 @@ const KEPT = 200;
 const program = (e) => [el('bdi', {}, who(e)), ` on ${machine(e)}`];
 /** @param {Event} e */
 const actor = (e) => [name(machine(e)), e.token_name ? [' with the token ', name(e.token_name)] : []];
+/** @param {number} node @param {string} [host] */
+const subject = (node, host) => (host ? machine({node, host}) : `Node ${node}`);
 
 /** @type {Record<string, (e: Event) => import('./dom.js').Part>} */
 const sentences = {
@@ -32,19 +34,19 @@ const sentences = {
 	'queue.dead_letter': (e) => [el('a', {href: queueLink(e.queue, 'dead', String(e.id))}, `Job ${e.id}`), ' of ', name(e.queue), ` has failed ${count(e.deliveries, 'time', 'times')}, and is a dead letter`],
 	'queue.reader_failed': (e) => [el('bdi', {}, who(e)), ` has failed after it took ${count(e.count, 'job', 'jobs')} of `, name(e.queue),
 		' in quick succession, and may have lost some', e.copies ? ['. This machine has copies in ', name(e.copies)] : []],
-	'queue.handover': (e) => ['The messages of ', name(e.queue), ` come from node ${e.to} now`],
-	'leader.changed': (e) => (e.leader ? `Node ${e.leader} leads, in term ${e.term}` : 'There is no leader'),
-	'session.open': (e) => `Node ${e.node} ${e.resumed ? 'is back, and goes on with its locks' : 'takes part'}`,
-	'session.lost': (e) => `Node ${e.node} has lost its session${e.locks_lost ? `, and ${count(e.locks_lost, 'lock', 'locks')} with it` : ''}`,
+	'queue.handover': (e) => ['The messages of ', name(e.queue), ` come from ${machine({node: e.to, host: e.to_host})} now`],
+	'leader.changed': (e) => (e.leader ? `${subject(e.leader, e.leader_host)} leads, in term ${e.term}` : 'There is no leader'),
+	'session.open': (e) => `${subject(e.node, e.host)} ${e.resumed ? 'is back, and goes on with its locks' : 'takes part'}`,
+	'session.lost': (e) => `${subject(e.node, e.host)} has lost its session${e.locks_lost ? `, and ${count(e.locks_lost, 'lock', 'locks')} with it` : ''}`,
 	'session.ended': (e) => (e.why === 'expired'
-		? `Node ${e.node} has been silent for too long, and has lost ${count(e.locks_lost, 'lock', 'locks')}`
-		: `Node ${e.node} has stopped`),
+		? `${subject(e.node, e.host)} has been silent for too long, and has lost ${count(e.locks_lost, 'lock', 'locks')}`
+		: `${subject(e.node, e.host)} has stopped`),
 	'client.joined': (e) => ['The client ', name(machine(e)), ' has come'],
 	'client.left': (e) => ['The client ', name(machine(e)), ' has gone'],
-	'member.added': (e) => `Node ${e.node} at ${e.addr} is a member now`,
-	'member.promoted': (e) => `Node ${e.node} has a vote now`,
-	'member.removed': (e) => `Node ${e.node} is no member any more`,
-	'node.started': (e) => `Node ${e.node} has started, with coordfs ${e.version}`,
+	'member.added': (e) => `${subject(e.node, e.host)} at ${e.addr} is a member now`,
+	'member.promoted': (e) => `${subject(e.node, e.host)} has a vote now`,
+	'member.removed': (e) => `${subject(e.node, e.host)} is no member any more`,
+	'node.started': (e) => `${subject(e.node, e.host)} has started, with coordfs ${e.version}`,
 	'node.restored': () => 'This node has caught up by a snapshot: it tells nothing of what was before',
 	'node.low_space': (e) => (e.low ? 'The disk of this node is almost full' : 'The disk of this node has room again'),
 	'events.missed': (e) => `${count(e.count, 'event', 'events')} went by too fast`,

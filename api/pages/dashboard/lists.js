@@ -6,7 +6,7 @@ import {$, age, colour, count, el, empty, machine, name, number, sentence, show,
 import {cronLink, queueLink} from './route.js';
 import {rewindTables, showTable} from './table.js';
 
-/** @typedef {{kind: string, grave: boolean, name?: string, text: string, advice: string, worker?: any}} Problem */
+/** @typedef {{kind: string, grave: boolean, name?: string, text: string, advice: string, worker?: any, hosts?: {node: number, host: string}[]}} Problem */
 
 /** The text that names must contain, in lower case. */
 let find = '';
@@ -44,6 +44,9 @@ const title = (p) => {
 	return p.name == null ? kind : [p.kind === 'dead letters' || p.kind === 'job' ? `${kind} of ` : `${kind} `, name(p.name)];
 };
 
+/** @param {Problem} p */
+const hosts = (p) => p.hosts && [' (', p.hosts.map(({node, host}, i) => [i > 0 && ', ', `node ${node} is `, name(host)]), ')'];
+
 /**
  * A standby waits for its leader's lock for as long as that lives, and a job may be long, so a wait for these is no alarm.
  * Nor is the wait for a client, whose machine may have been taken away.
@@ -66,7 +69,7 @@ export function showProblems({total, problems}) {
 			: problems.some((p) => p.kind === 'client') ? 'Clients have gone' : 'Programs wait for locks';
 	show('problems', problems.map((p) => el('li', {class: p.grave ? 'grave' : isWait(p) ? 'calm' : null},
 		place(p) ? el('a', {href: place(p), 'data-key': `${p.kind} ${p.name}`}, title(p)) : el('b', {}, title(p)),
-		': ', sentence(p.text), p.worker && ['. The worker is ', el('bdi', {}, who(p.worker)), p.worker.host && [' on ', name(p.worker.host)]],
+		': ', sentence(p.text), hosts(p), p.worker && ['. The worker is ', el('bdi', {}, who(p.worker)), p.worker.host && [' on ', name(p.worker.host)]],
 		el('div', {class: 'quiet'}, 'Next step: ', sentence(p.advice), '.'))),
 	total > problems.length && el('li', {}, `and ${number(total - problems.length)} more`));
 }

@@ -66,6 +66,7 @@ struct peer {
 	unsigned refused_status; /* of the last direct attempt; 0: it was not refused */
 	enum peer_fault fault;   /* of the last direct attempt or channel */
 	enum secret_trial trial;
+	struct probe *probe; /* owned; NULL: none */
 
 	struct rival rivals[RIVALS_MAX];
 	size_t n_rivals; /* that have come so far */
@@ -88,6 +89,15 @@ bool peer_is_direct(const struct peer *o);
 void peer_send(struct peer *o, const void *frame, size_t len);
 /* Dial the peer's address now, in place of an attempt that is under way. */
 void peer_dial_again(struct peer *o);
+/* What each Hello to this peer has. */
+Channel__Hello peer_hello(const struct peer *o);
+
+/* --- whether a peer can be dialled (probe.c) --------------------------------------------- */
+
+struct probe *probe_open(struct peer *o);
+/* These two accept NULL. */
+bool probe_fails(const struct probe *p);
+void probe_close(struct probe *p);
 
 /* --- copies of a node (rivals.c) --------------------------------------------------------- */
 

@@ -111,6 +111,8 @@ static void adopt(struct peer *o, struct channel *c, uint64_t via, uint64_t proc
 
 	if (process != o->process) {
 		memset(o->rivals, 0, sizeof o->rivals); /* they were rivals of another process */
+		probe_close(o->probe);
+		o->probe = probe_open(o);
 	}
 	dial_close(o);
 	channel_close(o->channel);
@@ -272,18 +274,25 @@ static void on_dial_ended(void *ctx, struct channel *c, enum peer_fault fault, c
 	}
 }
 
-static void on_dial_opened(void *ctx, struct channel *c)
+Channel__Hello peer_hello(const struct peer *o)
 {
-	struct peer *o = ctx;
 	Channel__Hello hello = CHANNEL__HELLO__INIT;
 
 	hello.format = WIRE_FORMAT;
 	hello.id = o->peers->id;
 	hello.uuid = wire_name(o->peers->uuid, sizeof o->peers->uuid);
 	hello.to = o->id;
-	hello.via = o->dial_via;
 	hello.process = o->peers->process;
 	hello.lanes = true;
+	return hello;
+}
+
+static void on_dial_opened(void *ctx, struct channel *c)
+{
+	struct peer *o = ctx;
+	Channel__Hello hello = peer_hello(o);
+
+	hello.via = o->dial_via;
 	hello.trial = o->channel != NULL && o->trial != SECRET_SETTLED;
 	hello.attempt = o->attempt = uv_hrtime();
 	o->greeted = true;
@@ -403,6 +412,7 @@ void peer_free(struct peer *o)
 	HASH_DELETE(hh, o->peers->all, o);
 	dial_close(o);
 	channel_close(TAKE(o->channel));
+	probe_close(o->probe);
 	resolver_unref(o->resolver);
 	uv_close((uv_handle_t *)&o->timer, on_closed);
 }

@@ -68,8 +68,11 @@ enum peer_fault peers_fault(const struct peers *p, uint64_t id)
 	if (id == p->id) {
 		return is_hidden(p) ? PEER_LOCAL : PEER_WELL;
 	}
-	if (o == NULL || peer_is_direct(o)) {
+	if (o == NULL) {
 		return PEER_WELL;
+	}
+	if (peer_is_direct(o)) {
+		return probe_fails(o->probe) ? PEER_UNDIALABLE : PEER_WELL;
 	}
 	if (o->channel != NULL) {
 		return PEER_FORWARDED;

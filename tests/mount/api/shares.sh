@@ -28,6 +28,7 @@ workers_wait_for_room_and_a_purge_makes_it() {
 	for name in a-run a-pop b-pop; do echo job >"$(queue 1 $name)"; done
 	wait_until 30 hoards
 	appears 2 share_in_flight 'share: on node 1, .*: token a has 8192 of 8192 messages'
+	follow_advice 2 share_in_flight 'queue workers' >/dev/null
 	as a /queue/pop '{"queue_name":"a-pop","timeout":600}' >"$work/popped" &
 	pop=$!
 	ctl --url "$(url 1)" --token-file "$work/a" queue run -n a-run -- tee "$work/done" 2>"$work/said" &

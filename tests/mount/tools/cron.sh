@@ -61,8 +61,10 @@ a_failure_is_told_once_and_so_is_its_end() {
 	ctl status
 	expect_equal "failed failed" "$(results backup)" "the runs"
 	grep -x 'no database' news
+	follow_advice 2 cron_job 'cron log' | grep 'no database'
 	touch well
-	start once-per-cron/backup
+	ctl cron log once-per-cron/backup
+	wait_until 10 follow_advice 2 cron_job 'cron run'
 	wait_until 10 grep 'backup is well again' news
 	goes 2 cron_job
 	wait_until 10 has_told backup well
@@ -122,7 +124,7 @@ a_miss_is_noticed_while_nothing_runs() {
 	expect_equal "missed 1" "$(results missed) $(wc -l <made-up)" "the log, and the runs of the other job"
 	test ! -e wrong
 	reports 2 cron_job 'cron job missed'
-	ctl cron forget missed
+	follow_advice 2 cron_job 'cron forget'
 	goes 2 cron_job
 }
 
@@ -187,7 +189,7 @@ machines_that_disagree_are_a_problem() {
 	wait_until 10 job_is backup '.zone == "Asia/Tokyo"'
 	TZ=UTC serve 2
 	appears 3 cron_schedule 'cron job backup: its machines disagree'
-	ctl cron list | grep '^backup: the crontab or the time zone of n1 '
+	follow_advice 3 cron_schedule 'cron list' | grep '^backup: the crontab or the time zone of n1 '
 	write crontab CRON_TZ=Europe/Berlin '# name: backup' '0 2 * * * true'
 	wait_until 10 machines_with Berlin 2
 	goes 3 cron_schedule

@@ -19,6 +19,7 @@ a_request_for_a_free_lock_hangs() {
 	appears 1 requests_hang 'cluster: on node 2, requests hang: .* for the machine that has last used a lock'
 	expect_status 1 ctl_on 1 status --check
 	report_on "$cluster/node2" healthz | jq -e .requests_hang
+	follow_advice 1 requests_hang debug 2
 	kill -CONT "$(node_pid c1)"
 	wait $!
 	goes 1 requests_hang
@@ -53,6 +54,7 @@ a_node_without_its_files_refuses_a_restart() {
 		appears 1 dir_removed 'disk: on node 2, the data directory is gone or incomplete'
 		expect_status 125 ctl_on 2 restart 2>"$work/said"
 		grep 'would not find its data' "$work/said"
+		follow_advice 1 dir_removed backup 2
 		mv "$work/moved" "$cluster/node2/$file"
 		goes 1 dir_removed
 	done
@@ -80,6 +82,18 @@ a_write_is_lost() {
 	appears 1 writes_lost 'value: on node 2, writes to values were lost'
 	wait $!
 	goes 1 writes_lost
+}
+
+a_node_without_its_directory_outlives_a_backup() {
+	local pid
+	pid=$(node_pid 3)
+	echo kept >"$(mnt 3)/cache/kept"
+	rm -r "$cluster/node3/"{snap,identity}
+	appears 1 dir_removed 'disk: on node 3, '
+	expect_status 125 follow_advice 1 dir_removed backup 3 2>"$work/said"
+	grep 'on another server' "$work/said"
+	follow_advice 1 dir_removed backup 1
+	expect_equal "$pid kept" "$(node_pid 3) $(cat "$(mnt 3)/cache/kept")" "process and value"
 }
 
 # is_quoted MOUNT-OPTION TEXT: with this option, node 3 does not start.
@@ -111,4 +125,5 @@ run_cases \
 	a_node_without_its_files_refuses_a_restart \
 	a_write_is_lost \
 	a_failed_start_is_quoted_until_one_succeeds \
-	a_busy_tree_is_unmounted
+	a_busy_tree_is_unmounted \
+	a_node_without_its_directory_outlives_a_backup

@@ -85,8 +85,11 @@ a_token_that_expires() {
 	appears 1 token_expires 'token soon: expires in [23] days'
 	ctl_on 2 token --client --name over --ttl 1s
 	appears 1 token_expires 'token over: has expired: its clients are refused'
-	ctl token revoke soon
-	ctl token revoke over
+	ctl_on 2 token --http --name web --ttl 3d
+	appears 1 token_expires 'token web: expires in'
+	follow_advice 1 token_expires 'token --client'
+	follow_advice 1 token_expires 'token --http'
+	follow_advice 1 token_expires 'token revoke'
 	goes 1 token_expires
 }
 
@@ -145,6 +148,11 @@ queues_and_locks_that_wait() {
 	appears 1 dead_letters 'dead letters failing: 1 message has failed'
 	appears 1 long_job 'job long: a worker on node 2'
 	appears 1 lock_wait 'lock wanted: 1 program waits.* node 2 has had it'
+	follow_advice 1 dead_letters 'queue dead' | grep job
+	follow_advice 1 lock_wait 'lock list' | grep wanted
+	follow_advice 1 queue_stuck 'queue set'
+	ctl queue set --timeout 1h long
+	goes 1 long_job
 	touch "$work/go"
 	drop holder
 	ctl queue resume paused
@@ -152,16 +160,16 @@ queues_and_locks_that_wait() {
 	goes 1 queue_stuck
 	goes 1 queue_paused
 	goes 1 dead_letters
-	goes 1 long_job
 	goes 1 lock_wait
 	becomes_well 1
 }
 
-# follow_advice PROBLEM: runs the last command of each next step, as a person would paste it.
-follow_advice() {
-	report_on 1 problems | jq -r --arg p "$1" '.problems[] | select(.problem == $p) | .advice | split("`")[-2]' >"$work/pasted"
-	# shellcheck disable=SC1090
-	. <(sed 's/^coordctl/ctl/' "$work/pasted")
+a_lock_that_was_left_behind() {
+	mkdir "$(lock 2 left)"
+	ctl_on 3 lock run left true &
+	appears 1 lock_wait 'lock left: 1 program waits'
+	follow_advice 1 lock_wait 'lock break'
+	wait $!
 }
 
 has_paused_queues() { [ "$(status_on 1 | grep -c ': paused for')" = "$1" ]; }
@@ -174,7 +182,7 @@ advice_can_be_pasted() {
 		ctl queue pause -- "$name"
 	done
 	wait_until 20 has_paused_queues "${#names[@]}"
-	follow_advice queue_paused
+	follow_advice 1 queue_paused 'queue resume'
 	goes 1 queue_paused
 	for name in "${names[@]}"; do
 		expect_equal job "$(cat "$(mnt 1)/queues/$name@drain")"
@@ -197,7 +205,8 @@ a_periodic_job_that_fails_or_stays_away() {
 	goes c1 periodic_job
 	ctl_on 2 lock run --once-per 1s tick -- true
 	appears 1 periodic_job 'periodic job once-per-1s/tick: a whole period has passed without a run'
-	follow_advice periodic_job
+	follow_advice 1 periodic_job 'lock runs' | grep tick
+	follow_advice 1 periodic_job rm
 	goes 1 periodic_job
 }
 
@@ -214,7 +223,7 @@ a_disk_that_fills_and_fails_a_backup() {
 	rm "$cluster/node3/ballast" "$cluster/node3/rest"
 	goes 1 snapshot_failed
 	reports 1 backup_failed 'backup: '
-	ctl_on 3 backup "$work/backup"
+	follow_advice 1 backup_failed backup 3
 	goes 1 backup_failed
 	goes 1 disk_full
 	goes 1 disk_filling
@@ -254,6 +263,27 @@ all_nodes_keep_the_time_of_the_last_backup() {
 	for node in 1 2 3; do
 		wait_until 20 backup_time_is "$node" "$saved"
 	done
+}
+
+completed() { report_on c1 metrics | sed -n 's/^coordfs_queue_completed_total{queue="counted"} //p'; }
+
+has_completed() { [ "$(completed)" -ge "$1" ]; } # COUNT
+
+completes_one_more() { ctl_on c1 queue push counted job && ctl_on c1 queue pop counted >>"$work/popped" && has_completed 1001; }
+
+# Each server starts from a snapshot, and so counts from 0.
+the_counters_of_a_client_outlast_its_server() {
+	local node
+	seq 1000 >"$(queue c1 counted)"
+	cat "$(queue c1 counted@batch@drain)" >/dev/null
+	wait_until 20 has_completed 1000
+	for node in 1 2 3; do
+		ctl_on "$node" backup "$work/backup"
+		mc restart "$node"
+	done
+	wait_until 20 completes_one_more
+	[ "$(completed)" -le $((1000 + $(wc -l <"$work/popped"))) ]
+	ctl queue delete counted
 }
 
 # run_client [COMMAND...]: runs a further client by way of this command.
@@ -352,11 +382,13 @@ run_cases \
 	a_quota_that_is_reached \
 	finished_jobs_that_would_fill_the_store \
 	queues_and_locks_that_wait \
+	a_lock_that_was_left_behind \
 	advice_can_be_pasted \
 	a_periodic_job_that_fails_or_stays_away \
 	a_disk_that_fills_and_fails_a_backup \
 	a_backup_that_fails_at_its_destination \
 	all_nodes_keep_the_time_of_the_last_backup \
+	the_counters_of_a_client_outlast_its_server \
 	the_same_client_outside_the_namespace \
 	a_client_without_a_server \
 	a_client_that_is_gone \

@@ -58,6 +58,11 @@ static void a_report_keeps_names_and_all_digits(void **state)
 	assert_report(json, json);
 }
 
+static void a_lost_session_keeps_its_round_trips(void **state)
+{
+	assert_stays(WARN "session.lost why=lease-ran-out round_trips_ms=1,900 loop_stall_ms=25\n");
+}
+
 static void a_text_in_an_unknown_field_is_left_out(void **state)
 {
 	assert_report(
@@ -134,6 +139,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_report_keeps_names_and_all_digits),
+		cmocka_unit_test(a_lost_session_keeps_its_round_trips),
 		cmocka_unit_test(a_text_in_an_unknown_field_is_left_out),
 		cmocka_unit_test(a_reply_of_redis_ends_before_its_arguments),
 		cmocka_unit_test(options_show_only_the_values_that_are_listed),

@@ -201,7 +201,9 @@ static void a_channel_carries_frames_both_ways(void **state)
 	peers_flush(a->peers);
 	peers_flush(b->peers);
 	AWAIT(f, a->frames[2] == 1 && b->frames[1] == 1);
-	assert_int_equal(peers_fault(b->peers, 1), PEER_WELL);
+	AWAIT(f, peers_fault(b->peers, 1) == PEER_UNDIALABLE);
+	assert_int_equal(peers_fault(a->peers, 2), PEER_WELL);
+	assert_int_equal(a->ups + b->ups, 2); /* the probes have left the channel alone */
 }
 
 static void channel_ends_at(void **state, const uint8_t header[4])

@@ -60,44 +60,91 @@ static size_t rows_below(const char *path, const char *header)
 static const char *const levels[PROBLEM_LEVELS_] = {
 	[PROBLEM_CRITICAL] = "critical", [PROBLEM_WARNING] = "warning", [PROBLEM_NOTICE] = "info"};
 
-static void print_rule(struct wire_buf *b, const struct problem_row *row)
+static bool is_about_a_node(const struct problem_row *row)
 {
-	const bool per_instance = row->seen == SEEN_DIFFERENTLY;
+	return row->label != NULL && strcmp(row->label, "node") == 0;
+}
+
+/* If a target has a label "node", Prometheus renames that of the series to "exported_node". */
+static void print_expression(struct wire_buf *b, const struct problem_row *row)
+{
+	const bool is_merged = row->seen != SEEN_DIFFERENTLY, of_node = is_about_a_node(row);
 	/* With a token, these series only repeat token_quota, which has its own rule. */
 	const bool has_alias =
 		row == problem_row(PROBLEM_QUOTA) || row == problem_row(PROBLEM_SHARE_OBJECTS);
 
-	wire_buf_print(b, "      - alert: %s\n", row->alert);
-	wire_buf_print(b, "        expr: %scoordfs_problem{problem=\"%s\"%s}%s\n",
-		per_instance ? "" : "max without (instance, pod) (", row->name,
-		has_alias ? ",token=\"\"" : "", per_instance ? "" : ")");
+	if (is_merged) {
+		wire_buf_print(
+			b, "max without (instance, pod, %s) (", of_node ? "exported_node" : "node");
+	}
+	wire_buf_print(b, "%scoordfs_problem{problem=\"%s\"%s}", of_node ? "label_replace(" : "",
+		row->name, has_alias ? ",token=\"\"" : "");
+	if (of_node) {
+		wire_buf_print(b, ", \"node\", \"$1\", \"exported_node\", \"(.+)\")");
+	}
+	wire_buf_print(b, "%s\n", is_merged ? ")" : "");
+}
+
+static const char *operand_filter(const struct problem_row *row)
+{
+	if (row == problem_row(PROBLEM_CRON_JOB)) {
+		return " | reReplaceAll `^once-per-cron.|@unsent$` ``";
+	}
+	return row == problem_row(PROBLEM_MESSAGES_LOST) ? " | reReplaceAll `@.*` ``" : "";
+}
+
+/* As advice_for(), but Prometheus puts in the name, and quotes it for a shell. */
+static void print_advice(struct wire_buf *b, const struct problem_row *row)
+{
+	const char *rest = row->advice, *at;
+
+	for (; (at = strstr(rest, "NAME`")) != NULL; rest = at + strlen("NAME")) {
+		const char *space = memrchr(rest, ' ', (size_t)(at - rest));
+		const bool is_value =
+			memmem(rest, (size_t)(at - rest), "--name ", strlen("--name ")) != NULL;
+
+		wire_buf_print(b, "%.*s %s'{{ $labels.%s%s | reReplaceAll `'` `'\\\\''` }}'",
+			(int)(space - rest), rest, is_value ? "" : "-- ", row->label,
+			operand_filter(row));
+	}
+	wire_buf_print(b, "%s", rest);
+}
+
+static void print_rule(struct wire_buf *b, const struct problem_row *row)
+{
+	wire_buf_print(b, "      - alert: %s\n        expr: ", row->alert);
+	print_expression(b, row);
 	wire_buf_print(b, "        for: %s\n", row->alert_after);
 	wire_buf_print(b, "        labels: {severity: %s}\n", levels[row->level]);
 	wire_buf_print(b, "        annotations:\n          summary: \"");
-	if (per_instance) {
+	if (row->seen == SEEN_DIFFERENTLY) {
 		wire_buf_print(b, "{{ $labels.instance }}: ");
+	}
+	if (is_about_a_node(row)) {
+		wire_buf_print(b, "{{ with $labels.node_host }}{{ . }}, {{ end }}");
 	}
 	if (row->label != NULL) {
 		wire_buf_print(b, "%s {{ $labels.%s }}: ", row->label, row->label);
 	}
-	wire_buf_print(
-		b, "%s\"\n          description: \"Next step: %s.\"\n", row->summary, row->advice);
+	wire_buf_print(b, "%s\"\n          description: \"Next step: ", row->summary);
+	print_advice(b, row);
+	wire_buf_print(b, ".\"\n");
 }
 
 /* 26 hours: a nightly backup may be slow, and a day may have 25 hours. Each node has the time, but
  * one that is catching up has an older one. */
 static const char backup_rules[] =
 	"      - alert: CoordfsBackupOld\n"
-	"        expr: time() - (max without (instance, pod) "
+	"        expr: time() - (max without (instance, pod, node) "
 	"(coordfs_backup_last_success_timestamp_seconds) > 0) > 26 * 3600\n"
 	"        for: 10m\n"
 	"        labels: {severity: warning}\n"
 	"        annotations:\n"
 	"          summary: \"the last backup was saved {{ $value | humanizeDuration }} ago\"\n"
-	"          description: \"Next step: run `coordctl backup`, and find out why the "
+	"          description: \"Next step: run `coordctl backup FILE`, and find out why the "
 	"nightly one does not run.\"\n"
 	"      - alert: CoordfsNoBackup\n"
-	"        expr: max without (instance, pod) "
+	"        expr: max without (instance, pod, node) "
 	"(coordfs_backup_last_success_timestamp_seconds) == 0\n"
 	"        for: 26h\n"
 	"        labels: {severity: warning}\n"
@@ -111,23 +158,25 @@ static void the_alert_rules_are_made_from_the_table(void **state)
 	CLEANUP(wire_buf_fini) struct wire_buf b = {0};
 	CLEANUP(freep) char *text = NULL;
 
-	wire_buf_print(&b, "# Alert rules for Prometheus, made from core/reports/problem_table.c. "
-			   "Scrape GET /metrics of all nodes in a job named\n"
-			   "# \"coordfs\": see docs/guide/monitor.md. `coordctl status` "
-			   "says more about each alert.\n"
-			   "groups:\n"
-			   "  - name: coordfs\n"
-			   "    rules:\n"
-			   "      - alert: CoordfsNodeDown\n"
-			   "        expr: up{job=\"coordfs\"} == 0\n"
-			   "        for: 1m\n"
-			   "        labels: {severity: warning}\n"
-			   "        annotations:\n"
-			   "          summary: \"{{ $labels.instance }} does not answer: start "
-			   "coordd there\"\n");
+	wire_buf_print(&b,
+		"# Alert rules for Prometheus, made from core/reports/problem_table.c. "
+		"Scrape GET /metrics of all nodes in a job whose name\n"
+		"# begins with \"coordfs\": see docs/guide/monitor.md. `coordctl status` "
+		"says more about each alert.\n"
+		"groups:\n"
+		"  - name: coordfs\n"
+		"    rules:\n"
+		"      - alert: CoordfsNodeDown\n"
+		"        expr: up{job=~\"coordfs.*\"} == 0\n"
+		"        for: 1m\n"
+		"        labels: {severity: warning}\n"
+		"        annotations:\n"
+		"          summary: \"{{ $labels.instance }} does not answer: start "
+		"coordd there\"\n");
 	/* A pod that is gone is no target, so it has no `up` that could be 0. */
 	wire_buf_print(&b, "      - alert: CoordfsAllNodesDown\n"
-			   "        expr: absent(up{job=\"coordfs\"} == 1)\n"
+			   "        expr: max by (job, cluster, namespace, release) "
+			   "(up{job=~\"coordfs.*\"}) == 0 or absent(up{job=~\"coordfs.*\"})\n"
 			   "        for: 1m\n"
 			   "        labels: {severity: critical}\n"
 			   "        annotations:\n"

@@ -20,10 +20,11 @@ spec:
         serverName: {{ include "coordfs.tlsName" $ }}
         ca: {secret: {name: {{ quote . }}, key: ca.crt}}
       {{- end }}
-      # The alerts need this job, and name the instance.
+      # The alerts need this job, name the instance, and tell the clusters of one namespace apart by their release.
       relabelings:
         - {action: replace, targetLabel: job, replacement: coordfs}
         - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
+        - {action: replace, targetLabel: release, replacement: {{ quote .Release.Name }}}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
@@ -31,7 +32,8 @@ metadata:
   name: {{ .Release.Name }}
   namespace: {{ quote .Release.Namespace }}
   labels: {{ toJson $labels }}
-{{- /* The servers of another release must not hide that these are gone. */}}
-{{- $own := printf `absent(up{job="coordfs",namespace="%s",instance=~"%s-[0-9]"}` .Release.Namespace .Release.Name }}
-spec: {{- .Files.Get "alerts.yml" | replace `absent(up{job="coordfs"}` $own | nindent 2 }}
+{{- /* Each release has these rules, for its own servers only. */}}
+{{- $own := printf `job="coordfs",namespace="%s",instance=~"%s-[0-9]"` .Release.Namespace .Release.Name }}
+{{- $rules := .Files.Get "alerts.yml" | replace `job=~"coordfs.*"` $own | replace "coordfs_problem{" (printf "coordfs_problem{%s," $own) }}
+spec: {{- $rules | replace "_timestamp_seconds)" (printf "_timestamp_seconds{%s})" $own) | nindent 2 }}
 {{- end }}

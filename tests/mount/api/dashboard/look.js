@@ -157,7 +157,7 @@ const looks = {
 	},
 	async majority(page) {
 		await shows(page, '#problems li', 'no majority of the nodes answers');
-		await shows(page, '#problems li', 'Node 2: connection refused');
+		await shows(page, '#problems li', /Node 2: connection refused \(node 2 is .+\)/);
 		await shows(page, '#nodes .dead', 'does not answer');
 		await press(page, 'link', 'Details');
 		await shows(page, '#ring', 'no leader');

@@ -70,7 +70,7 @@ the_pod_monitor_finds_the_metrics_of_each_server_and_the_rule_has_the_alerts() {
 
 	scrape http
 	monitor=$(kubectl -n $NS get podmonitors -l release=mine -o 'jsonpath={.items[0].spec}')
-	grep -F "up{job=\"$(jq -r '.podMetricsEndpoints[].relabelings[] | select(.targetLabel == "job").replacement' <<<"$monitor")\"}" "$CHART/alerts.yml"
+	grep -F "up{job=~\"$(jq -r '.podMetricsEndpoints[].relabelings[] | select(.targetLabel == "job").replacement' <<<"$monitor").*\"}" "$CHART/alerts.yml"
 
 	kubectl -n $NS get prometheusrules -l release=mine -o 'jsonpath={.items[0].spec}' >"$work/rules"
 	diff <(sed -n 's/^ *- alert: //p' "$CHART/alerts.yml") <(jq -r '.groups[].rules[].alert' "$work/rules")
