@@ -69,7 +69,7 @@ void redis_paired_save(const struct redis *r, struct redis_link *l)
 	(void)read_file(r, l->addr, &text, NULL); /* its lines are replaced */
 	add_line(&text, l->addr);
 	LL_FOREACH (l->replicas.all, replica) {
-		add_line(&text, FORMAT(2 * RAFT_ADDR_MAX, "%s %s", l->addr, replica->addr));
+		add_line(&text, FORMAT(2 * sizeof l->addr, "%s %s", l->addr, replica->addr));
 	}
 	wire_buf_append(&text, "", 1);
 	l->replicas.recorded =
