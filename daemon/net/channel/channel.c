@@ -291,6 +291,15 @@ static void check_connection(struct channel *c)
 	}
 }
 
+/* A server has thousands of channels, and each has carried a snapshot once. */
+static void trim_buffers(struct channel *c)
+{
+	fifo_trim(&c->plain);
+	fifo_trim(&c->cipher);
+	fifo_trim(&c->frames.partial);
+	lanes_trim(&c->lanes);
+}
+
 static void on_timer(uv_timer_t *timer)
 {
 	struct channel *c = timer->data;
@@ -298,6 +307,7 @@ static void on_timer(uv_timer_t *timer)
 	if (c->state == CHANNEL_RESOLVING) {
 		await_lookup(c);
 	} else if (c->state != CHANNEL_CONNECTING) {
+		trim_buffers(c);
 		check_connection(c);
 	} else if (now_ms(c) - c->since_ms >= CONNECT_MS) {
 		connect_next(c, ETIMEDOUT);

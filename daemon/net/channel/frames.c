@@ -40,6 +40,13 @@ void fifo_fini(struct fifo *f)
 	*f = (struct fifo){0};
 }
 
+void fifo_trim(struct fifo *f)
+{
+	if (f->len == 0) {
+		fifo_fini(f);
+	}
+}
+
 int frames_feed(struct frames *f, const void *data, size_t len,
 	bool (*deliver)(void *arg, const void *body, size_t len), void *arg)
 {

@@ -22,6 +22,8 @@ void fifo_append(struct fifo *f, const void *data, size_t len);
 /* Removes the first `len` bytes. */
 void fifo_drop(struct fifo *f, size_t len);
 void fifo_fini(struct fifo *f);
+/* Frees the memory of a queue that is empty. */
+void fifo_trim(struct fifo *f);
 
 struct frames {
 	size_t bytes_max;    /* of a frame with its header; `deliver` may change it */

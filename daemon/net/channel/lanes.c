@@ -45,6 +45,14 @@ void lanes_fini(struct lanes *l)
 	*l = (struct lanes){0};
 }
 
+void lanes_trim(struct lanes *l)
+{
+	for (size_t i = 0; i < LANES_WAITING; i++) {
+		fifo_trim(&l->waiting[i]);
+		fifo_trim(&l->arriving[i].partial);
+	}
+}
+
 size_t lanes_waiting(const struct lanes *l)
 {
 	return l->waiting[LANE_ORDERED].len + l->waiting[LANE_BULK].len;

@@ -46,6 +46,8 @@ enum lanes_input {
 };
 
 void lanes_fini(struct lanes *l);
+/* Frees the buffers that are empty. */
+void lanes_trim(struct lanes *l);
 /* Takes one whole frame, with its header. Appends to `out` what may leave now. */
 void lanes_send(struct lanes *l, const void *frame, size_t len, uint64_t now_ms, struct fifo *out);
 /* Takes the body of a frame from the other end, and appends to `out` what may leave because of it.
