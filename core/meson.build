@@ -14,7 +14,7 @@ core_sources = files('json.c',
   'shell_word.c', 'lane.c', 'ring.c', 'status.c', 'trace.c', 'wire.c', 'wire_buf.c')
 core_sources += files('base/ages.c', 'base/base.c', 'base/command.c', 'base/submit.c', 'base/uses.c')
 core_sources += files('clients/feed.c', 'clients/fetch.c', 'clients/history.c', 'clients/join.c', 'clients/link.c', 'clients/routes.c',
-  'clients/uploads.c')
+  'clients/health_relay.c', 'clients/uploads.c')
 core_sources += files('node/admission.c', 'node/client.c', 'node/compaction.c', 'node/contacts.c', 'node/leader.c',
   'node/lag.c',
   'node/lease.c', 'node/drain.c', 'node/hooks.c', 'node/members.c', 'node/node.c', 'node/shutdown.c',

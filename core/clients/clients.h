@@ -23,8 +23,8 @@ bool clients_want_turn(const struct node *n);
 void link_up(struct node *n, uint64_t client, uint64_t token);
 void link_frame(struct node *n, uint64_t client, const void *body, size_t len);
 void link_down(struct node *n, uint64_t client);
-/* Send a frame that may be lost: a link that has much queued does not get it. */
-void links_send_to_all(struct node *n, const Wire__Frame *frame);
+/* Pass the frame of a member on to all clients, except those whose links have much queued. */
+void health_relay_send(struct node *n, Wire__Health *w);
 /* The store has answered a put. false: it is no upload of a client. */
 bool uploads_stored(struct node *n, const struct stored_thing *thing, enum status st);
 

@@ -7,8 +7,9 @@
  *   - before any other frame to the client, and again when this server has the index that the
  *     frame needs;
  *   - every FEED_MS, if it has records, or if counts have changed and the client is at work.
- * An idle client gets the counts of queues, and the sessions of new clients, only with the answers
- * to its keep-alives. So neither a message nor a new client causes a frame to each client.
+ * An idle client gets the counts of queues, and the sessions of clients that hold nothing, only
+ * with the answers to its keep-alives. So neither a message nor such a client that comes or goes
+ * causes a frame to each client.
  */
 #include "core/clients/internal.h"
 
@@ -18,6 +19,7 @@
 #define ACTIVE_MS 1000 /* a client is at work for so long after a request; arbitrary */
 /* A client that lacks so much is cut off. It loses nothing, and starts from a new snapshot. */
 #define BATCH_BYTES_MAX (8u << 20)
+#define BATCH_KEEP_BYTES (4u << 10) /* an empty batch with more room is freed; arbitrary */
 
 struct changed_queue {
 	uint64_t queue;
@@ -137,7 +139,7 @@ static void send_batch(struct node *n, struct client_link *l)
 	}
 	l->batch.len = 0;
 	l->has_news = l->resumes = false;
-	if (l->batch.cap > LINK_PIECE_BYTES) {
+	if (l->batch.cap > BATCH_KEEP_BYTES) {
 		wire_buf_fini(&l->batch);
 	}
 	l->index = state_index(n->state);
@@ -226,13 +228,6 @@ static void add_to_all(struct node *n, bool is_news, bool has_value)
 	}
 }
 
-/* Such a command changes nothing in the tree. */
-static bool opens_new_client(const Wire__Command *c)
-{
-	return c->op_case == WIRE__COMMAND__OP_SESSION_OPEN && c->session_open->client &&
-	       c->session_open->replaces == 0;
-}
-
 /* Such commands are rare, and opens do not wait for the feed. */
 static bool changes_access(const Wire__Command *c)
 {
@@ -262,7 +257,7 @@ void feed_applied(struct node *n, const struct applied_command *c)
 			c->command->op_case != WIRE__COMMAND__OP_LOCK_BREAK) {
 			thin_put_command(n->state, c, &n->clients->record);
 		}
-		add_to_all(n, !opens_new_client(c->command), thin_needs_right(c->command));
+		add_to_all(n, !c->of_idle_client, thin_needs_right(c->command));
 	} else if (is_client(n, c->node)) {
 		thin_put_result(n->state, c, &n->clients->record);
 		add_to_one(n, c->node);

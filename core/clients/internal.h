@@ -9,6 +9,7 @@
  *   history.c  the latest records of the feed
  *   fetch.c    bytes of values, and of messages in the store
  *   uploads.c  puts the bytes of clients into the store
+ *   health_relay.c  the problems of the members
  *
  *   NEW --hello--> WAITS --snapshot begun--> LOADS --all of it sent--> FED
  *                    ^                         |                        |
@@ -29,6 +30,8 @@
 
 /* Snapshots and feeds wait while a link has so much to send. */
 #define LINK_WINDOW_BYTES (1u << 20)
+/* Links that load a snapshot share this window, but each may have one piece. Arbitrary. */
+#define JOIN_WINDOW_BYTES (16u << 20)
 /* Of a snapshot or a batch in one frame. Arbitrary. */
 #define LINK_PIECE_BYTES (64u << 10)
 
@@ -64,6 +67,9 @@ struct client_link {
 	bool waits_for_room;       /* the client's last command found a queue full */
 	uint64_t active_ms;        /* of the client's last frame that was no keep-alive */
 	uint64_t fed_ms;
+
+	uint64_t health_serial; /* of the last Health frame that was passed on or skipped */
+	uint64_t health_ms;     /* when one was last passed on */
 
 	struct wire_buf keep_alive; /* a packed Routed that waits for the tick; or empty */
 	struct link_fetch *fetches; /* utlist; owned: those that wait for the store or a repair */
@@ -105,6 +111,9 @@ struct clients {
 
 	struct route *routes; /* uthash; owned */
 	uint64_t announced_ms;
+
+	struct member_health *health; /* uthash; owned */
+	uint64_t health_serial;
 
 	struct state_snapshot *taking;  /* owned; NULL: no thin snapshot is being taken */
 	struct thin_snapshot *snapshot; /* a reference: the bytes of `taking` so far */
@@ -162,6 +171,12 @@ void feed_put(
 void feed_tick(struct node *n, struct client_link *l);
 void feed_turn(struct node *n);
 void feed_forget_queues(struct node *n);
+
+/* health_relay.c */
+/* Send the Health frames that the link has not got yet. */
+void health_relay_flush(struct node *n, struct client_link *l);
+void health_relay_tick(struct node *n, struct client_link *l);
+void health_relay_fini(struct node *n);
 
 /* history.c */
 /* Must this server make records of the feed? Begins or drops the history accordingly. */

@@ -103,7 +103,7 @@ static void begin_snapshot(struct node *n)
 	}
 }
 
-static void send_snapshot(struct node *n, struct client_link *l)
+static void send_snapshot(struct node *n, struct client_link *l, size_t window)
 {
 	const struct thin_snapshot *snapshot = l->snapshot;
 	Wire__Feed w = WIRE__FEED__INIT;
@@ -111,7 +111,7 @@ static void send_snapshot(struct node *n, struct client_link *l)
 	w.snapshot = true;
 	while (!w.last &&
 		(snapshot->complete || snapshot->bytes.len > l->sent + LINK_PIECE_BYTES) &&
-		link_has_room(n, l)) {
+		n->env->client_queued(n->env->ctx, l->client) < window) {
 		w.data.data = snapshot->bytes.data + l->sent;
 		w.data.len = MIN(snapshot->bytes.len - l->sent, LINK_PIECE_BYTES);
 		w.first = l->sent == 0;
@@ -123,6 +123,20 @@ static void send_snapshot(struct node *n, struct client_link *l)
 		join_end(n, l);
 		l->state = LINK_FED;
 		feed_flush(n, l, 0);
+	}
+}
+
+static void send_snapshots(struct node *n)
+{
+	struct client_link *l, *next;
+	size_t joining, window;
+
+	DL_COUNT2(n->clients->joining, l, joining, join_next);
+	window = MIN(LINK_WINDOW_BYTES, JOIN_WINDOW_BYTES / MAX(joining, 1));
+	DL_FOREACH_SAFE2 (n->clients->joining, l, next, join_next) {
+		if (l->state == LINK_LOADS) {
+			send_snapshot(n, l, window);
+		}
 	}
 }
 
@@ -146,9 +160,5 @@ void join_turn(struct node *n)
 			join_abandon(n);
 		}
 	}
-	DL_FOREACH_SAFE2 (c->joining, l, next, join_next) {
-		if (l->state == LINK_LOADS) {
-			send_snapshot(n, l);
-		}
-	}
+	send_snapshots(n);
 }

@@ -34,15 +34,6 @@ bool link_has_room(const struct node *n, const struct client_link *l)
 	return n->env->client_queued(n->env->ctx, l->client) < LINK_WINDOW_BYTES;
 }
 
-void links_send_to_all(struct node *n, const Wire__Frame *frame)
-{
-	for (const struct client_link *l = n->clients->links; l != NULL; l = l->hh.next) {
-		if (l->state != LINK_NEW && l->state != LINK_CLOSED && link_has_room(n, l)) {
-			link_send(n, l, frame);
-		}
-	}
-}
-
 void link_send_view(struct node *n, const struct client_link *l, bool reconnected)
 {
 	Wire__ServerView w = WIRE__SERVER_VIEW__INIT;
@@ -104,6 +95,7 @@ void link_up(struct node *n, uint64_t client, uint64_t token)
 	ASSERT(link_find(n, client) == NULL);
 	l->client = client;
 	l->token = token;
+	l->health_serial = n->clients->health_serial;
 	l->limited_by = token != 0 && rights_are_limited(state_rights(n->state, token)) ? token : 0;
 	HASH_ADD(hh, n->clients->links, client, sizeof l->client, l);
 	if (client == 0 || raft_config_find(node_members(n), client) != NULL ||
@@ -132,6 +124,7 @@ void clients_fini(struct node *n)
 	join_abandon(n);
 	history_clear(n);
 	routes_fini(n);
+	health_relay_fini(n);
 	fetch_drop_gone(n, UINT64_MAX);
 	wire_buf_fini(&n->clients->record);
 	free(n->clients);
@@ -327,6 +320,7 @@ void clients_tick(struct node *n)
 		if (l->keep_alive.len > 0) {
 			release_keep_alive(n, l);
 		}
+		health_relay_tick(n, l);
 		feed_tick(n, l);
 		fetch_tick(l);
 	}

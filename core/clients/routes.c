@@ -192,6 +192,7 @@ static void deliver(struct node *n, struct client_link *l, Wire__Routed *w)
 {
 	feed_flush(n, l, w->index);
 	link_send(n, l, WIRE_FRAME(ROUTED, routed, w));
+	health_relay_flush(n, l);
 }
 
 /* false: no server is known to have the client. */

@@ -65,7 +65,7 @@ void health_tick(struct node *n)
 		node_send_to_server(n, WIRE_FRAME(HEALTH, health, &w));
 	} else {
 		node_send_to_members(n, WIRE_FRAME(HEALTH, health, &w));
-		links_send_to_all(n, WIRE_FRAME(HEALTH, health, &w));
+		health_relay_send(n, &w);
 	}
 }
 
@@ -75,7 +75,7 @@ void health_frame(struct node *n, uint64_t from, Wire__Health *w)
 		w->node = from;
 		node_send_to_members(n, WIRE_FRAME(HEALTH, health, w));
 	} else if (!n->o.client && w->node == from) {
-		links_send_to_all(n, WIRE_FRAME(HEALTH, health, w));
+		health_relay_send(n, w);
 	}
 	conditions_from_wire(n, w, n->now_ms + FORGET_MS);
 	progress_from_wire(n, w, n->now_ms + FORGET_MS);

@@ -239,11 +239,29 @@ enum status command_carry_out(
 	UNREACHABLE();
 }
 
+/* Would the end of this session go unnoticed in the tree? Accepts NULL. */
+static bool ends_unnoticed(const struct session *live)
+{
+	return live == NULL || (live->client && live->n_claims == 0 && live->n_delegations == 0 &&
+				       !uses_any(live->uses, USE_LINE));
+}
+
+static void apply_end(struct state *s, const Wire__Command *cmd)
+{
+	const struct applied_command c = {.command = cmd,
+		.of_idle_client = ends_unnoticed(session_find(s, cmd->session_end->session))};
+
+	session_end(s, cmd->session_end);
+	lease_slots_settle(s);
+	NOTIFY(s->hooks, applied, &c);
+}
+
 static void apply_open(struct state *s, const Wire__Command *cmd)
 {
 	const struct session *live = state_session_of_node(s, cmd->session_open->node);
-	const struct applied_command c = {
-		.command = cmd, .last_seq = live != NULL ? live->last_seq : 0};
+	const struct applied_command c = {.command = cmd,
+		.last_seq = live != NULL ? live->last_seq : 0,
+		.of_idle_client = cmd->session_open->client && ends_unnoticed(live)};
 	struct access lacks;
 
 	if (access_logged(s, cmd, &lacks) != ST_OK) {
@@ -309,9 +327,7 @@ void command_apply(struct state *s, uint64_t index, const Wire__Command *cmd)
 	if (cmd->op_case == WIRE__COMMAND__OP_SESSION_OPEN) {
 		apply_open(s, cmd);
 	} else if (cmd->op_case == WIRE__COMMAND__OP_SESSION_END) {
-		session_end(s, cmd->session_end);
-		lease_slots_settle(s);
-		NOTIFY(s->hooks, applied, &(struct applied_command){.command = cmd});
+		apply_end(s, cmd);
 	} else if (cmd->op_case == WIRE__COMMAND__OP_LEASE_EXPIRE) {
 		cluster_lease_expire(s, cmd->lease_expire);
 		lease_slots_settle(s);

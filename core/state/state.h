@@ -142,6 +142,8 @@ struct applied_command {
 	uint64_t token;
 	bool refused; /* by the rules or the quota of its sender: it has done nothing */
 	const struct access *lacks; /* with ST_FORBIDDEN */
+	/* It opens or ends the session of a client, and that changes nothing in the tree. */
+	bool of_idle_client;
 };
 
 struct state_hooks {
