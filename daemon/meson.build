@@ -47,6 +47,7 @@ io_sources = files(
   'net/peers/ask.c',
   'net/peers/forward.c',
   'net/peers/guest.c',
+  'net/peers/handshakes.c',
   'net/peers/invite.c',
   'net/peers/peer.c',
   'net/peers/peers.c',

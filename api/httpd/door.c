@@ -13,7 +13,8 @@
 #include "api/httpd/internal.h"
 
 /* In one wake-up. A handshake takes milliseconds, and heartbeats must not wait for many. */
-#define EVENTS_MAX 8
+#define HTTP_CONNS_MAX 4
+#define EVENTS_MAX 64      /* the others take microseconds */
 #define NO_FILES_MS 100    /* pause when the process has no more descriptors */
 #define TLS_HANDSHAKE 0x16 /* the type of the first record (RFC 8446, 5.1) */
 
@@ -135,8 +136,8 @@ static void accept_one(struct httpd *h)
 }
 
 /* Give the connection to the daemon for its kind. A client that has hung up in the backlog gets no
- * handshake: the next one would give up meanwhile. */
-static void hand_over(struct httpd *h, struct conn *c, bool hung_up)
+ * handshake: the next one would give up meanwhile. Returns whether a daemon has got it. */
+static bool hand_over(struct httpd *h, struct conn *c, bool hung_up)
 {
 	struct httpd_daemon *d;
 	struct sockaddr_storage addr;
@@ -147,43 +148,47 @@ static void hand_over(struct httpd *h, struct conn *c, bool hung_up)
 	int taken;
 
 	if (n < 0 && errno == EAGAIN) {
-		return;
+		return false;
 	}
 	if (n != 1 || (hung_up && first == TLS_HANDSHAKE) ||
 		getpeername(fd, (struct sockaddr *)&addr, &len) < 0) {
 		expel(c);
-		return;
+		return false;
 	}
 	taken = h->events.divert != NULL ? h->events.divert(h->events.ctx, fd) : 0;
 	if (taken == -EAGAIN) {
-		return;
+		return false;
 	}
 	(void)epoll_ctl(h->door_epoll, EPOLL_CTL_DEL, fd, NULL); /* cannot fail: it was added */
 	conn_free(c);
 	if (taken) {
-		return;
+		return false;
 	}
 	d = httpd_daemon(h, first == TLS_HANDSHAKE && h->certs != NULL);
 	if (d == NULL) {
 		(void)close(fd); /* nothing was written to it */
-		return;
+		return false;
 	}
 	/* If it fails, it closes the connection. */
 	(void)MHD_add_connection(d->mhd, fd, (struct sockaddr *)&addr, len);
 	d->more = true;
+	return true;
 }
 
 static void on_door(uv_poll_t *poll, int status, int events)
 {
 	struct httpd *h = poll->data;
 	struct epoll_event e;
+	unsigned conns = 0;
 
 	/* One at a time: an event may expel the connection of the next one. */
-	for (int i = 0; i < EVENTS_MAX && epoll_wait(h->door_epoll, &e, 1, 0) == 1; i++) {
+	for (int i = 0; i < EVENTS_MAX && conns < HTTP_CONNS_MAX &&
+			epoll_wait(h->door_epoll, &e, 1, 0) == 1;
+		i++) {
 		if (e.data.ptr == NULL) {
 			accept_one(h);
 		} else {
-			hand_over(h, e.data.ptr, (e.events & EPOLLRDHUP) != 0);
+			conns += hand_over(h, e.data.ptr, (e.events & EPOLLRDHUP) != 0);
 		}
 	}
 	httpd_run(h);

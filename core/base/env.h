@@ -131,6 +131,10 @@ struct env {
 	void (*server_send)(void *ctx, const void *frame, size_t len);
 	/* End the link, and dial another server. node_server_down() follows. */
 	void (*server_leave)(void *ctx, const char *why);
+	/* Keep the link, but dial other servers, and change to the first that admits this client:
+	 * node_server_down(), node_server_up(). That goes on until the link ends, or until a call
+	 * with `why` NULL. `why` is borrowed for good. */
+	void (*server_seek)(void *ctx, const char *why);
 	/* Why the last link or attempt has failed, as text that is safe to show. Borrowed. */
 	const char *(*server_fault)(void *ctx);
 

@@ -11,7 +11,9 @@
  * member. Their frames go through the server (core/clients/). Keep-alives need only a link, not the
  * snapshot, so a change of servers does not endanger the lease.
  *
- * The client leaves a server through which the leader does not answer, or whose feed stays behind.
+ * The client looks for another server if the leader does not answer through its own, or if the feed
+ * stays behind. It keeps its link meanwhile, and stops looking when the server answers: all servers
+ * may be busy, and a client that left would wait for a handshake behind thousands of others.
  * That only restores progress: safety never depends on the choice of the server.
  */
 #include <errno.h>
@@ -42,13 +44,18 @@ static void forget_partial(struct client *c)
 
 static void unlink_server(struct node *n)
 {
+	struct client *c = &n->own->client;
+
+	c->doublings = MIN(c->doublings + c->stalled, DOUBLINGS_MAX);
+	c->stalled = false;
+	c->seeking_ms = 0;
 	n->link.server = 0;
 	n->link.leader = 0;
 	n->link.synced = false;
-	n->own->client.leaderless = false;
-	n->own->client.inbox.len = 0;
+	c->leaderless = false;
+	c->inbox.len = 0;
 	upload_link_ended(n);
-	forget_partial(&n->own->client);
+	forget_partial(c);
 }
 
 static void leave(struct node *n, const char *why)
@@ -132,6 +139,11 @@ bool node_may_change_server(const struct node *n)
 bool node_met_other_state(const struct node *n)
 {
 	return n->own->client.other_state;
+}
+
+bool node_can_wait_for_server(const struct node *n)
+{
+	return lease_protects_nothing(n) && !n->taking_over && !caches_have_makers(n);
 }
 
 /* --- the feed ------------------------------------------------------------------------------- */
@@ -272,6 +284,9 @@ static int take_view(struct node *n, const Wire__ServerView *w)
 	}
 	raft_config_fini(&n->link.members);
 	n->link.members = members;
+	if (w->leader != 0 && w->leader != n->link.leader) { /* no server could answer before */
+		n->own->client.answered_ms = n->own->client.progress_ms = n->now_ms;
+	}
 	n->link.leader = w->leader;
 	n->own->client.leaderless = w->leader == 0;
 	n->link.term = w->term;
@@ -385,6 +400,10 @@ static void note_progress(struct node *n)
 {
 	struct client *c = &n->own->client;
 
+	if (c->heard_ms != n->lease.heard_ms) {
+		c->heard_ms = n->lease.heard_ms;
+		c->answered_ms = n->now_ms;
+	}
 	if (n->link.synced && c->goal_ms != 0 && state_index(n->state) >= c->goal) {
 		c->doublings = c->goal_ms >= c->linked_ms ? 0 : c->doublings;
 		c->progress_ms = MAX(c->progress_ms, c->goal_ms);
@@ -392,7 +411,7 @@ static void note_progress(struct node *n)
 	}
 	if (c->goal_ms == 0 && node_lives(n)) {
 		c->goal = n->lease.own->committed;
-		c->goal_ms = n->lease.heard_ms;
+		c->goal_ms = c->answered_ms;
 	}
 }
 
@@ -404,6 +423,35 @@ static uint64_t patience_ms(const struct node *n)
 	const uint64_t least_ms = MAX(n->o.ttl_ms / 3, PATIENCE_MIN_MS);
 
 	return c->leaderless && caches_have_makers(n) ? least_ms : least_ms << c->doublings;
+}
+
+static bool has_lease(const struct node *n)
+{
+	return node_lives(n) || n->taking_over;
+}
+
+/* Late answers count, unless they are so late that the lease is about to end. */
+static bool lacks_answers(const struct node *n)
+{
+	const struct client *c = &n->own->client;
+	const uint64_t third_ms = n->o.ttl_ms / 3;
+	const uint64_t answered_ms = MIN(c->answered_ms, n->lease.heard_ms + third_ms);
+
+	return has_lease(n) &&
+	       n->now_ms > MAX(MAX(c->linked_ms, c->idle_ms), answered_ms) + third_ms;
+}
+
+/* `fault`: of the present server; NULL: it has none. */
+static void choose_server(struct node *n, const char *fault)
+{
+	struct client *c = &n->own->client;
+
+	if ((fault != NULL) != (c->seeking_ms != 0)) {
+		c->seeking_ms = fault != NULL ? n->now_ms : 0;
+		n->env->server_seek(n->env->ctx, fault);
+	} else if (fault != NULL && !has_lease(n) && n->now_ms > c->seeking_ms + patience_ms(n)) {
+		leave(n, fault); /* there is no lease that the link could save */
+	}
 }
 
 void client_tick(struct node *n)
@@ -425,11 +473,12 @@ void client_tick(struct node *n)
 		state_index(n->state) >= n->lease.own->committed) {
 		c->idle_ms = n->now_ms - MIN(n->now_ms, lease_interval_ms(n));
 	}
-	if ((node_lease_end(n) != 0 || n->taking_over) &&
-		n->now_ms > MAX(MAX(c->linked_ms, c->idle_ms), n->lease.heard_ms) + third_ms) {
-		leave(n, "the leader does not answer through this server");
-	} else if (n->now_ms > MAX(c->progress_ms, c->idle_ms) + patience_ms(n)) {
-		c->doublings = MIN(c->doublings + 1, DOUBLINGS_MAX);
-		leave(n, "this server is behind the others, or reaches no majority");
+	if (lacks_answers(n)) {
+		c->stalled = false;
+		choose_server(n, "the leader does not answer through this server");
+		return;
 	}
+	c->stalled = n->now_ms > MAX(c->progress_ms, c->idle_ms) + patience_ms(n);
+	choose_server(
+		n, c->stalled ? "this server is behind the others, or reaches no majority" : NULL);
 }

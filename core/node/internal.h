@@ -70,8 +70,7 @@ struct keep_alive {
 	uint64_t session;
 	uint64_t incarnation;
 	uint64_t serial;
-	bool confirmed;
-	uint64_t index; /* with `confirmed`: the read index */
+	uint64_t index; /* once it is confirmed: the read index */
 	struct keep_alive *prev, *next;
 };
 
@@ -83,7 +82,8 @@ struct leader {
 	uint64_t promote_ms; /* when learners were last looked at */
 	uint64_t read_id;
 	struct follower_session *sessions; /* uthash by session; owned */
-	struct keep_alive *keep_alives;    /* utlist by read_id; owned */
+	struct keep_alive *keep_alives;    /* utlist by read_id; owned: they wait for a round */
+	struct keep_alive *confirmed;      /* likewise: they wait for their index */
 };
 
 /* --- compaction ----------------------------------------------------------------------------- */
@@ -225,6 +225,10 @@ struct client {
 	uint64_t load_took_ms; /* of the last snapshot */
 	uint64_t idle_ms;      /* silence before this time is not the server's fault */
 	uint64_t tick_ms;
+	uint64_t heard_ms;    /* of the lease, at the last tick */
+	uint64_t answered_ms; /* when that last changed */
+	uint64_t seeking_ms;  /* since when the client looks for another server; 0: it does not */
+	bool stalled;         /* the server has used up its time to make progress */
 	uint64_t progress_ms;
 	uint64_t goal;      /* the log was committed up to here */
 	uint64_t goal_ms;   /* at this time; 0: there is no goal */
@@ -328,6 +332,8 @@ uint64_t lease_length_ms(uint64_t ttl_ms);
 uint64_t lease_guard_ms(const struct node *n, uint64_t end_ms);
 /* The time between two keep-alives, unless the lease is idle. */
 uint64_t lease_interval_ms(const struct node *n);
+/* Would the end of the session cost no lock, job or unsaved value? */
+bool lease_protects_nothing(const struct node *n);
 /* Is this a client that has nothing to lose, and awaits no answer to a keep-alive? */
 bool lease_is_idle(const struct node *n);
 void lease_set_now(struct node *n);

@@ -64,6 +64,7 @@ void leader_fini(struct node *n)
 {
 	TABLE_FREE(n->own->leader.sessions);
 	LIST_FREE(n->own->leader.keep_alives);
+	LIST_FREE(n->own->leader.confirmed);
 }
 
 void leader_role_changed(struct node *n)
@@ -331,7 +332,7 @@ void leader_keep_alive(struct node *n, uint64_t from, const Wire__KeepAlive *ka)
 	k->serial = ka->serial;
 	DL_APPEND(n->own->leader.keep_alives, k);
 	if (NODE_PLANTED(PLANT_LEASE_NO_ROUND)) {
-		k->confirmed = true;
+		leader_read_ready(n, k->read_id, 0, true);
 		return;
 	}
 	if (raft_read_index(n->raft, k->read_id) < 0) {
@@ -354,22 +355,22 @@ bool leader_expects_stored(const struct node *n, const struct stored_thing *thin
 	return false;
 }
 
+/* Raft answers in order, so the search ends at the first keep-alive. */
 void leader_read_ready(struct node *n, uint64_t read_id, uint64_t index, bool ok)
 {
-	struct keep_alive *k, *tmp;
+	struct leader *l = &n->own->leader;
+	struct keep_alive *k;
 
-	DL_FOREACH_SAFE (n->own->leader.keep_alives, k, tmp) {
-		if (k->read_id != read_id) {
-			continue;
-		}
-		if (ok) {
-			k->confirmed = true;
-			k->index = index;
-		} else {
-			DL_DELETE(n->own->leader.keep_alives, k);
-			free(k);
-		}
+	DL_SEARCH_SCALAR(l->keep_alives, k, read_id, read_id);
+	if (k == NULL) {
 		return;
+	}
+	DL_DELETE(l->keep_alives, k);
+	if (ok) {
+		k->index = index;
+		DL_APPEND(l->confirmed, k);
+	} else {
+		free(k);
 	}
 }
 
@@ -378,17 +379,14 @@ void leader_answer(struct node *n)
 {
 	struct keep_alive *k, *tmp;
 
-	DL_FOREACH_SAFE (n->own->leader.keep_alives, k, tmp) {
+	DL_FOREACH_SAFE (n->own->leader.confirmed, k, tmp) {
 		const struct session *s;
 		const struct follower_session *f;
 
-		if (raft_applied(n->raft) < k->index) {
+		if (raft_applied(n->raft) < k->index || !timekeeper_is_settled(n)) {
 			return; /* later ones have no lower index */
 		}
-		if (!k->confirmed || !timekeeper_is_settled(n)) {
-			continue;
-		}
-		DL_DELETE(n->own->leader.keep_alives, k);
+		DL_DELETE(n->own->leader.confirmed, k);
 		s = state_session(n->state, k->session);
 		f = find(n, k->session);
 		if (s == NULL || s->incarnation != k->incarnation) {

@@ -319,13 +319,18 @@ uint64_t lease_interval_ms(const struct node *n)
 	return MAX(n->o.ttl_ms / KEEP_ALIVES_PER_TTL, KEEP_ALIVE_MIN_MS);
 }
 
+bool lease_protects_nothing(const struct node *n)
+{
+	const struct session *s = state_session(n->state, n->lease.session);
+
+	return s == NULL || (!n->draining && s->n_claims == 0 && s->n_delegations == 0 &&
+				    !queues_have_in_flight(n) && !caches_dirty(n));
+}
+
 bool lease_is_idle(const struct node *n)
 {
-	const struct session *s = n->o.client ? state_session(n->state, n->lease.session) : NULL;
-
-	return s != NULL && node_lives(n) && n->lease.own->answered == n->lease.own->serial &&
-	       !n->draining && s->n_claims == 0 && s->n_delegations == 0 &&
-	       !queues_have_in_flight(n) && !caches_dirty(n);
+	return n->o.client && node_lives(n) && n->lease.own->answered == n->lease.own->serial &&
+	       lease_protects_nothing(n);
 }
 
 static void keep_alive_if_due(struct node *n)

@@ -100,6 +100,8 @@ bool node_may_change_server(const struct node *n);
 /* For env.fatal: has this client failed because the servers' state does not continue its own? A new
  * process has no state, and can follow them. */
 bool node_met_other_state(const struct node *n);
+/* May a busy server admit other clients first? Not if this one holds something. */
+bool node_can_wait_for_server(const struct node *n);
 
 /* `st`: ST_OK, ST_NO_SPACE. */
 void node_store_put_done(struct node *n, const struct stored_thing *thing, enum status st);

@@ -18,7 +18,7 @@
 #include "include/coordfs/util.h"
 #include "core/raft/raft.h"
 
-#define LISTEN_BACKLOG 511
+#define LISTEN_BACKLOG 4096 /* Linux's default limit: all clients of a dead server dial at once */
 /* Shorter than systemd's default start timeout of 90 s. */
 #define NAMES_WAIT_S 60
 

@@ -119,6 +119,11 @@ static bool on_may_move(void *ctx)
 	return node_may_change_server(((struct server *)ctx)->node);
 }
 
+static bool on_can_wait(void *ctx)
+{
+	return node_can_wait_for_server(((struct server *)ctx)->node);
+}
+
 static void on_refused(void *ctx, const char *text)
 {
 	const struct server *s = ctx;
@@ -148,6 +153,15 @@ static void env_server_leave(void *ctx, const char *why)
 
 	if (s->uplink != NULL) {
 		uplink_leave(s->uplink, why);
+	}
+}
+
+static void env_server_seek(void *ctx, const char *why)
+{
+	const struct server *s = ctx;
+
+	if (s->uplink != NULL) {
+		uplink_seek(s->uplink, why);
 	}
 }
 
@@ -211,6 +225,7 @@ int server_open_uplink(struct server *s, char *err, size_t err_size)
 		.busy = on_server_busy,
 		.down = on_server_down,
 		.may_move = on_may_move,
+		.can_wait = on_can_wait,
 		.refused = on_refused,
 		.revoked = on_revoked};
 	struct uplink_options o = {.dir = s->o.dir,
@@ -242,6 +257,7 @@ void server_add_clients_to_env(struct server *s)
 	s->env.client_close = env_client_close;
 	s->env.server_send = env_server_send;
 	s->env.server_leave = env_server_leave;
+	s->env.server_seek = env_server_seek;
 	s->env.server_fault = env_server_fault;
 	if (s->o.connect != NULL) {
 		s->env.peers = env_servers;

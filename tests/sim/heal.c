@@ -315,6 +315,7 @@ void heal_run(struct sim *s)
 	settle(s, "waits end", SETTLE_MS);
 	table_empties(s);
 	mounts_check_idle(s);
+	mounts_check_busy(s);
 	ephemeral_outlast_outage(s);
 	SIM_TRACE(s, 0, "heal", "events=%" PRIu64 " grants=%" PRIu64 " lost=%" PRIu64, s->n_events,
 		s->n_grants, s->n_lost);

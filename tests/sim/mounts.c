@@ -50,6 +50,8 @@ struct mounts {
 	uint64_t server[SIM_IDS_MAX + 1];                      /* of each client; 0: none */
 	struct link_end end[SIM_IDS_MAX + 1][SIM_IDS_MAX + 1]; /* [here][there] */
 	bool heard[SIM_IDS_MAX + 1][SIM_IDS_MAX + 1]; /* [client][sender]: mounts_check_routes() */
+	bool seeks[SIM_IDS_MAX + 1];                  /* the client dials although it has a link */
+	bool busy;                                    /* no server gets to a handshake */
 	size_t window_scale;                          /* makes links seem full sooner */
 };
 
@@ -106,20 +108,27 @@ static void drop_sent(struct link_end *end)
 /* --- the life of a link ---------------------------------------------------------------------- */
 
 static void dial_later(struct sim_node *n);
+static void went_down(struct sim_node *n, uint64_t other);
 
 static void dial(struct sim *s, struct sim_event *e)
 {
 	struct sim_node *n = &s->nodes[e->node];
 	uint64_t to = rng_between(&s->mounts->rng, 1, s->next_id - 1);
+	const uint64_t former = s->mounts->server[n->id];
 
-	if (s->mounts->server[n->id] != 0) {
+	if (former != 0 && !s->mounts->seeks[n->id]) {
 		return;
 	}
-	if (s->nodes[to].presence != SIM_UP || s->net.link[n->id][to].cut ||
+	if (s->mounts->busy || s->nodes[to].presence != SIM_UP || s->net.link[n->id][to].cut ||
 		s->net.link[to][n->id].cut || !rules_admit(s, to, n->id)) {
 		dial_later(n);
 		return;
 	}
+	if (former != 0) {
+		put(s, n->id, former, SEGMENT_CLOSE, NULL, 0);
+		went_down(n, former);
+	}
+	s->mounts->seeks[n->id] = false;
 	SIM_TRACE(s, n->id, "link.up", "server=%" PRIu64, to);
 	s->mounts->server[n->id] = to;
 	end_of(s, n->id, to)->link = ++s->mounts->last_link;
@@ -336,6 +345,17 @@ static void env_server_leave(void *ctx, const char *why)
 	close_link(n, n->sim->mounts->server[n->id], why);
 }
 
+static void env_server_seek(void *ctx, const char *why)
+{
+	struct sim_node *n = ctx;
+
+	SIM_TRACE(n->sim, n->id, "link.seek", "why=\"%s\"", why != NULL ? why : "");
+	n->sim->mounts->seeks[n->id] = why != NULL;
+	if (why != NULL) {
+		dial_later(n);
+	}
+}
+
 static const char *env_server_fault(void *ctx)
 {
 	return "the link is cut";
@@ -353,6 +373,7 @@ void mounts_env(struct sim_node *n)
 	if (n->options.client) {
 		n->env.server_send = env_server_send;
 		n->env.server_leave = env_server_leave;
+		n->env.server_seek = env_server_seek;
 		n->env.server_fault = env_server_fault;
 		n->env.peers = env_no_peers;
 	}
@@ -451,6 +472,38 @@ void mounts_check_idle(struct sim *s)
 	sim_run_until(s, s->now_us + s->profile.ttl_ms * SIM_MS);
 	if (s->mounts->last_link != links) {
 		sim_fail(s, "stability", "an idle client has left a server that works");
+	}
+}
+
+static void hold_answers(struct sim *s, bool hold)
+{
+	for (uint64_t id = SIM_IDS_MAX; mounts_has(s, id); id--) {
+		for (uint64_t server = 1; server < s->next_id; server++) {
+			s->net.link[server][id].cut = hold;
+		}
+	}
+}
+
+void mounts_check_busy(struct sim *s)
+{
+	uint64_t ttl_us = UINT64_MAX, links;
+
+	if (s->mounts == NULL) {
+		return;
+	}
+	for (uint64_t id = SIM_IDS_MAX; mounts_has(s, id); id--) {
+		ttl_us = MIN(ttl_us, s->nodes[id].node->o.ttl_ms * SIM_MS);
+	}
+	links = s->mounts->last_link;
+	s->mounts->busy = true;
+	hold_answers(s, true);
+	sim_run_until(s, s->now_us + ttl_us * 2 / 5);
+	hold_answers(s, false);
+	sim_run_until(s, s->now_us + ttl_us / 3);
+	s->mounts->busy = false;
+	sim_run_until(s, s->now_us + 2 * DIAL_MOST_US);
+	if (s->mounts->last_link != links) {
+		sim_fail(s, "stability", "a client has left a server that was only busy");
 	}
 }
 

@@ -287,6 +287,8 @@ void mounts_sent(struct sim_node *n, const uint8_t *body, size_t len);
 void mounts_check_routes(struct sim *s);
 /* Clients that hold nothing send fewer keep-alives, and must not blame their servers for it. */
 void mounts_check_idle(struct sim *s);
+/* All servers answer late for a while, and take no handshakes: each client must keep its link. */
+void mounts_check_busy(struct sim *s);
 void mounts_free(struct sim *s);
 
 /* --- their tokens (rules.c) ---------------------------------------------------------- */

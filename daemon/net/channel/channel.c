@@ -350,6 +350,11 @@ struct channel *channel_dial(uv_loop_t *loop, struct resolver *to, struct certs 
 	return c;
 }
 
+void channel_can_wait(struct channel *c)
+{
+	c->can_wait = true;
+}
+
 struct channel *channel_accept(uv_loop_t *loop, int fd, struct certs *certs,
 	const struct channel_events *events, void *ctx)
 {

@@ -44,9 +44,11 @@ struct channel_events {
  * must show a certificate of it. `events` is borrowed for good. */
 struct channel *channel_dial(uv_loop_t *loop, struct resolver *to, struct certs *certs,
 	const struct channel_events *events, void *ctx);
+/* Right after channel_dial(): tell the other side that it may serve other diallers first. */
+void channel_can_wait(struct channel *c);
 /* Does the connection `fd`, from which nothing was read yet, ask for a channel? 1, 0, or -EAGAIN:
- * that shows when more bytes have come. */
-int channel_is_wanted(int fd);
+ * that shows when more bytes have come. With 1, *ret_can_wait tells of channel_can_wait(). */
+int channel_is_wanted(int fd, bool *ret_can_wait);
 /* Takes `fd`. The other side may show any certificate, or none. */
 struct channel *channel_accept(uv_loop_t *loop, int fd, struct certs *certs,
 	const struct channel_events *events, void *ctx);

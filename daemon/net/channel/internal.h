@@ -28,6 +28,7 @@ struct channel {
 	const struct channel_events *events;
 	void *ctx;
 	bool admitted;
+	bool can_wait;
 	uv_timer_t timer;     /* stands still while an admitted channel has nothing under way */
 	uint64_t since_ms;    /* when the lookup, the attempt to connect, or the connection began */
 	unsigned n_unacked;   /* checks in a row that found bytes without an ack */

@@ -22,23 +22,33 @@
 #define HANDSHAKE_HEADER_BYTES 4u
 #define CONTENT_HANDSHAKE 0x16
 #define EXTENSION_ALPN 16u
+/* Empty, and from the range for private use. A server that does not know it ignores it. */
+#define EXTENSION_CAN_WAIT 0xff43u
+
+struct client_hello {
+	bool wants_channel;
+	bool can_wait;
+};
 
 /* gnutls_ext_raw_process_func. A channel names one protocol; three bytes of lengths come first. */
-static int note_protocol(void *wanted, unsigned id, const unsigned char *data, unsigned len)
+static int note_extension(void *arg, unsigned id, const unsigned char *data, unsigned len)
 {
+	struct client_hello *hello = arg;
+
+	hello->can_wait |= id == EXTENSION_CAN_WAIT;
 	if (id == EXTENSION_ALPN && len == 3 + strlen(PROTOCOL)) {
-		*(int *)wanted = memcmp(data + 3, PROTOCOL, strlen(PROTOCOL)) == 0;
+		hello->wants_channel = memcmp(data + 3, PROTOCOL, strlen(PROTOCOL)) == 0;
 	}
 	return 0;
 }
 
-int channel_is_wanted(int fd)
+int channel_is_wanted(int fd, bool *ret_can_wait)
 {
 	const unsigned headers = RECORD_HEADER_BYTES + HANDSHAKE_HEADER_BYTES;
 	uint8_t record[RECORD_HEADER_BYTES + RECORD_BYTES] = {0};
 	ssize_t n = recv(fd, record, sizeof record, MSG_PEEK);
 	unsigned len = RECORD_HEADER_BYTES + (unsigned)(record[3] << 8 | record[4]);
-	int wanted = 0;
+	struct client_hello hello = {0};
 
 	if (n <= 0 || record[0] != CONTENT_HANDSHAKE || len > sizeof record) {
 		return 0;
@@ -47,11 +57,12 @@ int channel_is_wanted(int fd)
 		return -EAGAIN;
 	}
 	if (len > headers) { /* a malformed ClientHello is left to the HTTP server */
-		(void)gnutls_ext_raw_parse(&wanted, note_protocol,
+		(void)gnutls_ext_raw_parse(&hello, note_extension,
 			&(gnutls_datum_t){record + headers, len - headers},
 			GNUTLS_EXT_RAW_FLAG_TLS_CLIENT_HELLO);
 	}
-	return wanted;
+	*ret_can_wait = hello.can_wait;
+	return hello.wants_channel;
 }
 
 static ssize_t pull(gnutls_transport_ptr_t ptr, void *to, size_t len)
@@ -75,6 +86,12 @@ static ssize_t push(gnutls_transport_ptr_t ptr, const void *data, size_t len)
 	return (ssize_t)len;
 }
 
+/* gnutls_ext_send_func */
+static int send_empty(gnutls_session_t tls, gnutls_buffer_t data)
+{
+	return GNUTLS_E_INT_RET_0;
+}
+
 void session_begin(struct channel *c)
 {
 	static const gnutls_datum_t protocol = {
@@ -84,6 +101,11 @@ void session_begin(struct channel *c)
 					      GNUTLS_NO_TICKETS | GNUTLS_KEY_SHARE_TOP);
 
 	rc = rc < 0 ? rc : gnutls_alpn_set_protocols(c->tls, &protocol, 1, 0);
+	if (rc == 0 && c->can_wait) {
+		rc = gnutls_session_ext_register(c->tls, "can_wait", EXTENSION_CAN_WAIT,
+			GNUTLS_EXT_APPLICATION, NULL, send_empty, NULL, NULL, NULL,
+			GNUTLS_EXT_FLAG_CLIENT_HELLO | GNUTLS_EXT_FLAG_TLS);
+	}
 	NEED_MEMORY(rc == 0);
 	/* If the policy leaves nothing, the handshake fails: see policy_obstacle(). */
 	(void)gnutls_priority_set_direct(c->tls, PRIORITIES, NULL);

@@ -19,6 +19,7 @@ struct attempt {
 	uint64_t delay_ms;         /* after the round has begun, unless all before it have failed */
 	struct channel *channel;   /* owned; NULL: not dialled, or failed */
 	uint64_t began_ms;
+	uint64_t until_ms;
 	bool failed;
 };
 
@@ -35,6 +36,7 @@ struct dial {
 	uint64_t began_ms;
 	uint64_t attempt_ms;
 	bool moves;
+	bool can_wait;
 	bool slow;
 };
 
@@ -78,6 +80,9 @@ static void on_opened(void *ctx, struct channel *c)
 		}
 	}
 	d->greeted = a;
+	if (!d->moves) { /* a server that answers must not have worked for nothing */
+		a->until_ms = now_ms(d) + d->attempt_ms;
+	}
 	if (d->o->token_file != NULL &&
 		client_token_load(d->o->token_file, &token, ignored, sizeof ignored) == 0) {
 		d->o->token = token;
@@ -128,7 +133,7 @@ static bool end_overdue(struct dial *d)
 	bool any = false;
 
 	for (struct attempt *a = d->attempts; a < d->attempts + d->n; a++) {
-		if (a->channel != NULL && now_ms(d) - a->began_ms >= d->attempt_ms) {
+		if (a->channel != NULL && now_ms(d) >= a->until_ms) {
 			d->slow = true;
 			fail(a, 0, "it does not answer");
 		}
@@ -148,7 +153,11 @@ static void on_timer(uv_timer_t *timer)
 		if (!a->failed && a->channel == NULL &&
 			(!busy || now_ms(d) - d->began_ms >= a->delay_ms)) {
 			a->channel = channel_dial(timer->loop, a->resolver, d->certs, &events, a);
+			if (d->can_wait) {
+				channel_can_wait(a->channel);
+			}
 			a->began_ms = now_ms(d);
+			a->until_ms = a->began_ms + d->attempt_ms;
 			busy = true;
 		}
 	}
@@ -166,6 +175,7 @@ void dial_begin(struct dial *d, const struct dial_round *round)
 	d->began_ms = now_ms(d);
 	d->attempt_ms = round->attempt_ms;
 	d->moves = round->moves;
+	d->can_wait = round->can_wait;
 	d->slow = false;
 	for (size_t i = 0; i < d->n; i++) {
 		const struct server_addr *to = round->order[i];
@@ -190,6 +200,16 @@ void dial_cancel(struct dial *d)
 	d->n = 0;
 	d->greeted = NULL;
 	(void)uv_timer_stop(&d->timer); /* cannot fail */
+}
+
+bool dial_has_greeted(const struct dial *d)
+{
+	return d->greeted != NULL;
+}
+
+bool dial_is_busy(const struct dial *d)
+{
+	return d->n > 0;
 }
 
 /* --- life -------------------------------------------------------------------------------- */

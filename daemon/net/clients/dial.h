@@ -31,8 +31,9 @@ struct dial_events {
 struct dial_round {
 	const struct server_addr *const *order; /* copied */
 	size_t n;                               /* at least 1 */
-	uint64_t attempt_ms;                    /* the time limit for each address */
+	uint64_t attempt_ms;                    /* for each address to answer, and again to admit */
 	bool moves;                             /* the client has a server, and wants another one */
+	bool can_wait;                          /* as in channel_can_wait() */
 };
 
 /* `o` is borrowed for good. */
@@ -42,5 +43,9 @@ void dial_close(struct dial *d);
 /* Ends the round that is under way, if there is one. */
 void dial_begin(struct dial *d, const struct dial_round *round);
 void dial_cancel(struct dial *d);
+/* Has a server got the Hello, and not answered yet? */
+bool dial_has_greeted(const struct dial *d);
+/* Is a round under way? */
+bool dial_is_busy(const struct dial *d);
 
 #endif

@@ -153,6 +153,15 @@ void servers_avoid(struct servers *s, const char *addr, uint64_t now_ms)
 	}
 }
 
+void servers_accept(struct servers *s, const char *addr)
+{
+	struct server_addr *a = find(s, addr);
+
+	if (a != NULL) {
+		a->avoided_until_ms = 0;
+	}
+}
+
 bool servers_avoids(const struct server_addr *a, uint64_t now_ms)
 {
 	return now_ms < a->avoided_until_ms;

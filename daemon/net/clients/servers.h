@@ -42,6 +42,8 @@ void servers_fini(struct servers *s);
 void servers_learn(struct servers *s, const struct raft_config *config);
 /* The server at this address was of no use: others come first for some time. */
 void servers_avoid(struct servers *s, const char *addr, uint64_t now_ms);
+/* Undoes servers_avoid(). */
+void servers_accept(struct servers *s, const char *addr);
 bool servers_avoids(const struct server_addr *a, uint64_t now_ms);
 
 /* The results are borrowed until servers_learn(). */

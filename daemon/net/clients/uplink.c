@@ -37,6 +37,7 @@ struct uplink {
 	uv_timer_t timer;  /* begins the next round of `dial` */
 
 	struct channel *channel; /* owned; NULL: no server has this client */
+	const char *seeks;       /* borrowed: why `channel` is to be replaced; NULL: it is not */
 	bool is_up;              /* events.up was called last, not events.down */
 	char fault[RAFT_ADDR_MAX + TRACE_NAME_BYTES(GREETING_REASON_MAX) + 2]; /* the last one */
 
@@ -88,19 +89,35 @@ static void note_failure(
 	}
 }
 
-/* Ends the channel. A server whose channels keep ending at once must not be dialled first. */
-static void fail(struct uplink *u, const char *event, const char *reason, size_t len)
+static uint64_t first_attempt_ms(const struct uplink *u)
 {
+	return MIN(MAX(2 * u->took_ms, ATTEMPT_MS), ATTEMPT_MAX_MS);
+}
+
+/* Ends the channel. A server whose channels keep ending at once must not be dialled first. */
+static void end_channel(struct uplink *u, const char *event, const char *reason, size_t len)
+{
+	if (TAKE(u->seeks) != NULL) {
+		servers_avoid(&u->servers, u->addr, now_ms(u));
+	}
 	if (now_ms(u) - u->up_ms >= HEALTHY_MS) {
 		u->failures = u->short_lived = 0;
-		u->attempt_ms = MIN(MAX(2 * u->took_ms, ATTEMPT_MS), ATTEMPT_MAX_MS);
+		u->attempt_ms = first_attempt_ms(u);
 		u->warned = false;
 	} else if (++u->short_lived > 2) {
 		servers_avoid(&u->servers, u->addr, now_ms(u));
 	}
 	note_failure(u, event, u->addr, reason, len);
 	channel_close(TAKE(u->channel));
-	dial_cancel(u->dial); /* an attempt to move */
+}
+
+/* A search goes on: a server ends the old channel when it admits the same client again. */
+static void fail(struct uplink *u, const char *event, const char *reason, size_t len)
+{
+	if (u->seeks == NULL) {
+		dial_cancel(u->dial); /* an attempt to move */
+	}
+	end_channel(u, event, reason, len);
 	wake(u, 0);
 }
 
@@ -194,6 +211,29 @@ static void move_later(struct uplink *u)
 	u->move_pause_ms = MIN(2 * u->move_pause_ms, MOVE_PAUSE_MAX_MS);
 }
 
+void uplink_seek(struct uplink *u, const char *why)
+{
+	/* After the Hello it is too late to stay: the present server may replace the channel. */
+	if (u->channel == NULL || (u->seeks != NULL && dial_has_greeted(u->dial))) {
+		return;
+	}
+	u->seeks = why;
+	dial_cancel(u->dial);
+	if (why != NULL) {
+		servers_avoid(&u->servers, u->addr, now_ms(u));
+		u->attempt_ms = first_attempt_ms(u);
+		wake(u, 0);
+	} else {
+		servers_accept(&u->servers, u->addr);
+		move_later(u);
+	}
+}
+
+static bool needs_server(const struct uplink *u)
+{
+	return u->channel == NULL || u->seeks != NULL;
+}
+
 static void report_down(struct uplink *u)
 {
 	if (u->is_up) {
@@ -209,13 +249,15 @@ static void on_admitted(
 		.frame = on_frame, .ended = on_ended, .busy = on_busy};
 	struct uplink *u = ctx;
 
-	if (u->channel != NULL) {
+	if (u->seeks != NULL) {
+		end_channel(u, "server.down", u->seeks, strlen(u->seeks));
+	} else if (u->channel != NULL) {
 		TRACE(&u->o.trace, TRACE_INFO, "server.down",
 			"addr=%s reason=\"this client moves, to spread the load\"", u->addr);
 		channel_flush(u->channel);
 		channel_close(TAKE(u->channel));
-		report_down(u);
 	}
+	report_down(u);
 	channel_admit(c, WIRE_FRAME_BYTES_MAX, &events, u);
 	u->channel = c;
 	u->is_up = true;
@@ -236,7 +278,7 @@ static void on_failed(void *ctx, const char *addr, unsigned status, const char *
 	struct uplink *u = ctx;
 
 	if (u->channel != NULL) {
-		return; /* only an attempt to move */
+		return; /* the client still has a server */
 	}
 	if (status == MHD_HTTP_FORBIDDEN) {
 		u->refused_ms = u->refused_ms != 0 ? u->refused_ms : now_ms(u);
@@ -252,7 +294,7 @@ static void on_round_over(void *ctx, bool slow)
 	const bool was_up = u->addr[0] != '\0';
 	char text[RAFT_ADDR_MAX + 128];
 
-	if (u->channel != NULL) {
+	if (!needs_server(u)) {
 		move_later(u);
 		return;
 	}
@@ -273,23 +315,43 @@ static void on_round_over(void *ctx, bool slow)
 	}
 }
 
+/* Clients that have lost their server together must not try again together. A random time limit
+ * spreads them, and unlike a pause lets each keep its place in the server's queue. */
+static void dial_all(struct uplink *u)
+{
+	const struct server_addr *order[SERVERS_MAX];
+	struct dial_round round = {.order = order,
+		.n = u->servers.n,
+		.attempt_ms = u->attempt_ms,
+		.can_wait = u->events.can_wait(u->events.ctx)};
+
+	if (round.can_wait) {
+		round.attempt_ms += uv_hrtime() % (u->attempt_ms / 2);
+	}
+	u->refused_addr[0] = '\0';
+	servers_order(&u->servers, u->addr, now_ms(u), order);
+	dial_begin(u->dial, &round);
+}
+
 static void on_timer(uv_timer_t *timer)
 {
 	struct uplink *u = timer->data;
-	const struct server_addr *order[SERVERS_MAX];
+	const struct server_addr *home;
 
 	if (u->channel == NULL) {
-		u->refused_addr[0] = '\0';
-		servers_order(&u->servers, u->addr, now_ms(u), order);
-		dial_begin(u->dial,
-			&(struct dial_round){
-				.order = order, .n = u->servers.n, .attempt_ms = u->attempt_ms});
 		report_down(u);
-	} else if ((order[0] = home_to_move_to(u)) != NULL) {
-		dial_begin(u->dial, &(struct dial_round){.order = order,
+	}
+	if (dial_is_busy(u->dial)) {
+		return;
+	}
+	if (needs_server(u)) {
+		dial_all(u);
+	} else if ((home = home_to_move_to(u)) != NULL) {
+		dial_begin(u->dial, &(struct dial_round){.order = &home,
 					    .n = 1,
 					    .attempt_ms = 2 * u->took_ms + MOVE_SLACK_MS,
-					    .moves = true});
+					    .moves = true,
+					    .can_wait = true});
 	} else {
 		move_later(u); /* the members may change */
 	}

@@ -34,6 +34,8 @@ struct uplink_events {
 	void (*refused)(void *ctx, const char *text);
 	/* The same after a server has admitted this process. May be repeated. NULL: not wanted. */
 	void (*revoked)(void *ctx);
+	/* May a busy server admit other clients first? */
+	bool (*can_wait)(void *ctx);
 };
 
 /* The texts are borrowed for good. */
@@ -58,6 +60,9 @@ void uplink_send(struct uplink *u, const void *frame, size_t len);
 void uplink_flush(struct uplink *u);
 /* Changes to another server. `down` follows from the loop. */
 void uplink_leave(struct uplink *u, const char *why);
+/* Keeps the channel until a server admits this client anew: `down`, `up`. `why` is borrowed for
+ * good; NULL: stop dialling, and stay. */
+void uplink_seek(struct uplink *u, const char *why);
 /* The last failure, with the address of that server. Borrowed. */
 const char *uplink_fault(const struct uplink *u);
 

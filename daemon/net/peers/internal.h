@@ -123,10 +123,9 @@ struct refusal {
 };
 
 struct port {
-	struct httpd *httpd;        /* owned; NULL: the port is not open */
-	struct stranger *strangers; /* owned: channels without a Hello, oldest first */
-	size_t n_strangers;
-	struct in_denial *denials; /* owned */
+	struct httpd *httpd;           /* owned; NULL: the port is not open */
+	struct handshakes *handshakes; /* owned; with `httpd` */
+	struct in_denial *denials;     /* owned */
 };
 
 int port_open(struct peers *p, const char *listen_addr, char *err, size_t err_size);

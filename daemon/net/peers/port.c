@@ -1,5 +1,5 @@
 /*
- * port.c - who may come in at the node's port: requests, and channels until their Hello.
+ * port.c - who may come in at the node's port: requests, and channels by their Hello.
  *
  * Failures: an error in the header of a request is answered before the body is read, and the
  * connection is closed. Plain HTTP is only for programs on the same machine.
@@ -9,11 +9,11 @@
 #include <netinet/in.h>
 #include <stdio.h>
 #include <unistd.h>
-#include <utlist.h>
 
 #include "common/format.h"
 #include "daemon/net/clients/clients.h"
 #include "daemon/net/listen.h"
+#include "daemon/net/peers/handshakes.h"
 #include "daemon/net/peers/internal.h"
 #include "daemon/net/secret.h"
 
@@ -29,13 +29,6 @@ struct in_denial {
 	char addr[INET6_ADDRSTRLEN]; /* without the port: an attacker can use many */
 	uint64_t traced_ms;
 	UT_hash_handle hh;
-};
-
-/* A channel that has sent no Hello yet. There are as many at most as quiet HTTP connections. */
-struct stranger {
-	struct peers *peers; /* borrowed */
-	struct channel *channel;
-	struct stranger *prev, *next; /* port.strangers */
 };
 
 static const struct refusal no_secret = {
@@ -160,17 +153,6 @@ void port_turn_away(struct channel *c, unsigned status, const char *reason)
 	channel_close(c);
 }
 
-/* Frees the stranger, and returns its channel. */
-static struct channel *stranger_end(struct stranger *s)
-{
-	struct channel *c = s->channel;
-
-	DL_DELETE(s->peers->port.strangers, s);
-	s->peers->port.n_strangers--;
-	free(s);
-	return c;
-}
-
 static void turn_away(
 	struct peers *p, struct channel *c, const char *path, const struct refusal *why)
 {
@@ -192,11 +174,10 @@ static void greet_client(struct peers *p, struct channel *c, const Channel__Hell
 
 static void on_hello(void *ctx, struct channel *c, const void *body, size_t len)
 {
-	struct peers *p = ((struct stranger *)ctx)->peers;
+	struct peers *p = ctx;
 	Channel__Hello *hello = channel__hello__unpack(NULL, len, body);
 	const struct refusal *why = hello == NULL ? &bad_identity : &no_certificate;
 
-	(void)stranger_end(ctx);
 	if (p->closing) {
 		channel_close(c);
 	} else if (hello != NULL && hello->token != 0 && p->clients != NULL) {
@@ -214,35 +195,10 @@ static void on_hello(void *ctx, struct channel *c, const void *body, size_t len)
 	channel__hello__free_unpacked(hello, NULL);
 }
 
-static void on_stranger_ended(
-	void *ctx, struct channel *c, enum peer_fault fault, const char *reason)
-{
-	if (fault == PEER_OTHER_SECRET) {
-		on_distrusted(((struct stranger *)ctx)->peers, channel_addr(c));
-	}
-	(void)stranger_end(ctx);
-}
-
 /* httpd_events.divert */
 static int on_divert(void *ctx, int fd)
 {
-	static const struct channel_events events = {.frame = on_hello, .ended = on_stranger_ended};
-	struct peers *p = ctx;
-	struct stranger *s;
-	int wanted = channel_is_wanted(fd);
-
-	if (wanted != 1) {
-		return wanted;
-	}
-	if (p->port.n_strangers == limits.quiet_max) {
-		channel_close(stranger_end(p->port.strangers));
-	}
-	s = xcalloc(1, sizeof *s);
-	s->peers = p;
-	s->channel = channel_accept(p->loop, fd, p->certs, &events, s);
-	DL_APPEND(p->port.strangers, s);
-	p->port.n_strangers++;
-	return 1;
+	return handshakes_offer(((struct peers *)ctx)->port.handshakes, fd);
 }
 
 /* --- requests ---------------------------------------------------------------------------- */
@@ -335,6 +291,8 @@ static int start_httpd(struct peers *p, const char *listen_addr, char *err, size
 		(void)close(fd); /* only listened on */
 		return fail_with(-ENOMEM, err, err_size, "cannot start the HTTP server");
 	}
+	p->port.handshakes = handshakes_new(
+		p->loop, &p->certs, &(struct handshake_events){p, on_hello, on_distrusted});
 	return 0;
 }
 
@@ -356,8 +314,6 @@ int port_open(struct peers *p, const char *listen_addr, char *err, size_t err_si
 void port_close(struct peers *p, void (*closed)(void *arg))
 {
 	httpd_close(p->port.httpd, closed, p);
-	while (p->port.strangers != NULL) {
-		channel_close(stranger_end(p->port.strangers));
-	}
+	handshakes_close(p->port.handshakes);
 	denials_forget(&p->port, UINT64_MAX);
 }

@@ -129,6 +129,11 @@ static bool client_may_move(void *ctx)
 	return c->may_move;
 }
 
+static bool client_can_wait(void *ctx)
+{
+	return true;
+}
+
 static void client_refused(void *ctx, const char *text)
 {
 	struct client *c = ctx;
@@ -150,7 +155,7 @@ static struct client *dial_as(uint8_t i, uint8_t key)
 	c->id = greeting_number(o.key);
 	c->uplink = uplink_new(&w.f->loop, &o,
 		&(struct uplink_events){c, client_up, client_frame, NULL, client_down,
-			client_may_move, client_refused});
+			client_may_move, client_refused, .can_wait = client_can_wait});
 	return c;
 }
 
@@ -318,6 +323,59 @@ static void a_client_does_not_wait_for_one_address_after_the_other(void **state)
 		AWAIT(w.f, c->server == other);
 		assert_int_equal(close(mute), 0);
 	} while (traced(&c->log, "it does not answer") > before);
+}
+
+static void a_client_keeps_its_channel_until_another_server_admits_it(void **state)
+{
+	struct server *first = serve(1, &roomy);
+	struct client *c = dial(0);
+
+	AWAIT(w.f, c->server == 1);
+	(void)learn(c, 2);
+	first->record.keys.peer[0] ^= 1; /* it admits nobody */
+	uplink_seek(c->uplink, "it is late");
+	AWAIT(w.f, traced(first->node, "http.denied") >= 1);
+	clients_send(first->clients, c->id, "\1\0\0\0x", 5);
+	clients_flush(first->clients);
+	AWAIT(w.f, c->frames == 1);
+	assert_int_equal(c->server, 1);
+	(void)serve(2, &roomy);
+	AWAIT(w.f, c->server == 2 && first->downs == first->ups);
+	assert_int_equal(traced(&c->log, "it is late"), 1);
+}
+
+/* As behind a load balancer. */
+static void a_search_may_lead_to_the_same_server(void **state)
+{
+	struct server *s = serve(1, &roomy);
+	struct client *c = dial(0);
+
+	AWAIT(w.f, c->server == 1);
+	uplink_seek(c->uplink, "it is late");
+	AWAIT(w.f, s->downs >= 1);
+	uplink_seek(c->uplink, NULL);
+	AWAIT(w.f, c->ups == 2);
+	assert_true(s->ups == 2 || traced(&c->log, "it does not answer") > 0); /* too slow */
+}
+
+/* The second client shows that there was time for a handshake. */
+static void a_client_that_stops_its_search_stays(void **state)
+{
+	struct server *other = serve(2, &roomy);
+	struct client *c = dial(0), *later;
+
+	(void)serve(1, &roomy);
+	AWAIT(w.f, c->server == 1);
+	later = dial(1);
+	(void)learn(c, 2);
+	uplink_seek(c->uplink, "it is late");
+	(void)uv_run(&w.f->loop, UV_RUN_NOWAIT);
+	uplink_seek(c->uplink, NULL);
+	AWAIT(w.f, later->ups == 1);
+	uplink_leave(later->uplink, "once more");
+	AWAIT(w.f, later->ups == 2);
+	assert_int_equal(other->ups, 0);
+	assert_int_equal(c->ups, 1);
 }
 
 static void a_client_moves_to_its_home_when_both_are_ready(void **state)
@@ -626,6 +684,9 @@ int main(void)
 		IN_WORLD(a_client_goes_on_with_a_server_that_it_has_learned_of),
 		IN_WORLD(a_client_gives_up_a_server_that_does_not_answer),
 		IN_WORLD(a_client_does_not_wait_for_one_address_after_the_other),
+		IN_WORLD(a_client_keeps_its_channel_until_another_server_admits_it),
+		IN_WORLD(a_search_may_lead_to_the_same_server),
+		IN_WORLD(a_client_that_stops_its_search_stays),
 		IN_WORLD(a_client_moves_to_its_home_when_both_are_ready),
 		IN_WORLD(what_worked_last_is_dialled_first_and_what_was_given_up_last),
 		IN_WORLD(clients_spread_evenly_also_over_the_servers_that_remain),

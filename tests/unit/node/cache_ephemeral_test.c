@@ -155,28 +155,20 @@ static void a_lease_can_be_renewed_after_an_outage(void **state)
 	assert_value(w, "x", "-");
 }
 
-static bool has_left;
-
-static void note_leaving(void *ctx, const char *why)
-{
-	has_left = true;
-}
-
 /* The others may have a leader again at any time, and would remove the value one TTL later. */
 static void a_client_with_a_value_soon_leaves_a_server_without_a_leader(void **state)
 {
 	struct world *w = *state;
 
 	start_client(w, CLIENT, 1);
-	w->boxes[CLIENT].env.server_leave = note_leaving;
 	(void)settled_leader(w);
 	(void)held(w, CLIENT, "here");
 	cut(w, 1, 2);
 	cut(w, 1, 3);
 	for (unsigned attempt = 0; attempt < 6; attempt++) {
-		has_left = false;
+		w->boxes[CLIENT].seeks = false;
 		pass(w, TTL_MS * 2 / 3);
-		assert_true(has_left);
+		assert_true(w->boxes[CLIENT].seeks);
 		node_client_down(node_at(w, 1), CLIENT);
 		node_client_up(node_at(w, 1), CLIENT, 0);
 		node_server_up(node_at(w, CLIENT), 1);

@@ -382,6 +382,11 @@ static void env_server_leave(void *ctx, const char *why)
 	fail_msg("the client leaves its server: %s", why);
 }
 
+static void env_server_seek(void *ctx, const char *why)
+{
+	((struct box *)ctx)->seeks = why != NULL;
+}
+
 static const char *env_server_fault(void *ctx)
 {
 	return "";
@@ -404,6 +409,7 @@ void start_client(struct world *w, uint64_t id, uint64_t server)
 	b->server = server;
 	b->env.server_send = env_server_send;
 	b->env.server_leave = env_server_leave;
+	b->env.server_seek = env_server_seek;
 	b->env.server_fault = env_server_fault;
 	w->boxes[server].env.client_send = post;
 	w->boxes[server].env.client_queued = env_nothing_queued;

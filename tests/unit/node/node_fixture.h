@@ -34,6 +34,7 @@ struct box {
 	struct node *node; /* NULL: down */
 	struct env env;
 	uint64_t server; /* of a client mount; 0: the node is a member */
+	bool seeks;      /* the client looks for another server */
 	uint8_t uuid[16];
 	int64_t wall_ahead_ms; /* of its wall clock */
 	struct raft_config boot;
