@@ -24,14 +24,13 @@
 
 #define CLIENTS_MAX 10000
 #define STARTING_MAX 2 /* clients without a lease; arbitrary */
-#define LOOK_MS 20
+#define LOOK_MS 50
 #define READY_LOOK_MS 250
 /* A turn of the loop visits each client, so it should find work for many. */
 #define PAUSE_US_PER_CLIENT 16u
-/* A node ticks four times in a heartbeat. If all ticks together take longer than that, the loop
- * never gets to its sockets. Keep-alives go by the TTL, so the servers see no difference. */
-#define HEARTBEATS_PER_TTL 5
-#define HEARTBEAT_MAX_MS 4000
+/* A node ticks four times in a heartbeat, and ticks are most of what an idle crowd costs. With this
+ * heartbeat, every second tick sends a keep-alive, so the servers get them at the usual rate. */
+#define HEARTBEAT_MS(ttl_ms) (MIN((ttl_ms) / 2, 10000) + 40)
 
 struct client {
 	char *dir;
@@ -67,7 +66,7 @@ static void start(uv_loop_t *loop, struct client *c)
 	}
 	o.dir = c->dir;
 	o.journal = journal_model_env(&c->journal);
-	o.node.raft.heartbeat_ms = MIN(o.node.ttl_ms / HEARTBEATS_PER_TTL, HEARTBEAT_MAX_MS);
+	o.node.raft.heartbeat_ms = HEARTBEAT_MS(o.node.ttl_ms);
 	o.trace = (struct tracer){.emit = log_event, .max = crowd.options.log_level};
 	if (server_open(loop, &o, &events, &c->server, err, sizeof err) < 0) {
 		bench_fail(c->dir, err);

@@ -19,7 +19,8 @@
 #define ACTIVE_MS 1000 /* a client is at work for so long after a request; arbitrary */
 /* A client that lacks so much is cut off. It loses nothing, and starts from a new snapshot. */
 #define BATCH_BYTES_MAX (8u << 20)
-#define BATCH_KEEP_BYTES (4u << 10) /* an empty batch with more room is freed; arbitrary */
+#define BATCH_KEEP_BYTES (4u << 10)   /* an empty batch with more room is freed; arbitrary */
+#define SHARED_BYTES_MAX (512u << 10) /* arbitrary */
 
 struct changed_queue {
 	uint64_t queue;
@@ -84,6 +85,7 @@ void feed_begin(struct node *n, struct client_link *l)
 {
 	l->index = state_index(n->state);
 	l->totals = totals_of(n);
+	l->shared_at = n->clients->shared.len;
 }
 
 void feed_end(struct node *n, struct client_link *l)
@@ -108,6 +110,16 @@ void feed_restored(struct node *n)
 
 /* --- sending -------------------------------------------------------------------------------- */
 
+static void put_shared(const struct node *n, struct client_link *l)
+{
+	const struct wire_buf *shared = &n->clients->shared;
+
+	if (l->shared_at < shared->len) {
+		wire_buf_append(&l->batch, shared->data + l->shared_at, shared->len - l->shared_at);
+		l->shared_at = shared->len;
+	}
+}
+
 static void put_counts(struct node *n, struct client_link *l)
 {
 	const struct changed_queue *c = n->clients->latest;
@@ -126,6 +138,7 @@ static void send_batch(struct node *n, struct client_link *l)
 	Wire__Feed w = WIRE__FEED__INIT;
 
 	w.resumes = l->resumes;
+	put_shared(n, l);
 	put_counts(n, l);
 	thin_put_end(n->state,
 		&(struct thin_totals){now.pushed - l->totals.pushed, now.done - l->totals.done},
@@ -171,19 +184,24 @@ void feed_flush(struct node *n, struct client_link *l, uint64_t index)
 void feed_turn(struct node *n)
 {
 	struct client_link *l, *next;
+	unsigned sent = 0;
 
 	DL_FOREACH_SAFE2 (n->clients->wanting, l, next, want_next) {
 		if (l->state == LINK_FED && state_index(n->state) >= l->wanted &&
 			link_has_room(n, l)) {
 			send_batch(n, l);
+			if (++sent == FEED_BATCHES_PER_TURN) {
+				break;
+			}
 		}
 	}
+	n->clients->more_batches = sent == FEED_BATCHES_PER_TURN;
 }
 
 void feed_tick(struct node *n, struct client_link *l)
 {
-	if (n->now_ms >= l->fed_ms + FEED_MS &&
-		(l->has_news || n->now_ms < l->active_ms + ACTIVE_MS)) {
+	if (n->now_ms >= l->fed_ms + FEED_MS && (l->has_news || l->index < n->clients->news_index ||
+							n->now_ms < l->active_ms + ACTIVE_MS)) {
 		want(n, l, state_index(n->state));
 	}
 }
@@ -206,6 +224,7 @@ static void add(struct node *n, struct client_link *l, bool is_news, bool has_va
 	if (!is_fed(l)) {
 		return;
 	}
+	put_shared(n, l);
 	feed_put(n, l, (struct core_bytes){n->clients->record.data, n->clients->record.len},
 		has_value);
 	l->has_news = l->has_news || is_news;
@@ -220,12 +239,22 @@ static void add_to_one(struct node *n, uint64_t client)
 	add(n, link_find(n, client), true, false);
 }
 
+/* Thousands of sessions may end in one turn, so a record that is the same for all is kept once. */
 static void add_to_all(struct node *n, bool is_news, bool has_value)
 {
-	history_add(n, 0, &n->clients->record, has_value);
-	for (struct client_link *l = n->clients->links; l != NULL; l = l->hh.next) {
-		add(n, l, is_news, has_value);
+	struct clients *c = n->clients;
+
+	history_add(n, 0, &c->record, has_value);
+	c->news_index = is_news ? state_index(n->state) : c->news_index;
+	if (!has_value && c->shared.len < SHARED_BYTES_MAX) {
+		wire_buf_append(&c->shared, c->record.data, c->record.len);
+		return;
 	}
+	for (struct client_link *l = c->links; l != NULL; l = l->hh.next) {
+		add(n, l, is_news, has_value);
+		l->shared_at = 0;
+	}
+	c->shared.len = 0;
 }
 
 /* Such commands are rare, and opens do not wait for the feed. */

@@ -32,6 +32,8 @@
 #define LINK_WINDOW_BYTES (1u << 20)
 /* Links that load a snapshot share this window, but each may have one piece. Arbitrary. */
 #define JOIN_WINDOW_BYTES (16u << 20)
+/* An entry may concern thousands of clients, and heartbeats must not wait for all. Arbitrary. */
+#define FEED_BATCHES_PER_TURN 32u
 /* Of a snapshot or a batch in one frame. Arbitrary. */
 #define LINK_PIECE_BYTES (64u << 10)
 
@@ -60,6 +62,7 @@ struct client_link {
 	size_t sent;                    /* of the snapshot */
 
 	struct wire_buf batch;     /* records that were not sent yet */
+	size_t shared_at;          /* `batch` goes on at this offset of clients->shared */
 	bool has_news;             /* `batch` must not wait for the next keep-alive */
 	uint64_t index;            /* of the client's state, when it has all that was sent */
 	struct thin_totals totals; /* of this server at that index */
@@ -121,6 +124,9 @@ struct clients {
 	struct changed_queue *changed; /* uthash; owned: queues whose counts have changed */
 	struct changed_queue *latest;  /* utlist: the same, the last change first */
 	struct wire_buf record;        /* scratch */
+	struct wire_buf shared;        /* the latest records that are the same for all links */
+	uint64_t news_index; /* of the last record for all that must not wait for a keep-alive */
+	bool more_batches;   /* the last turn has left some that are due */
 	struct history history;
 
 	struct gone_value *gone; /* uthash, oldest first; owned */

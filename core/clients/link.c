@@ -127,6 +127,7 @@ void clients_fini(struct node *n)
 	health_relay_fini(n);
 	fetch_drop_gone(n, UINT64_MAX);
 	wire_buf_fini(&n->clients->record);
+	wire_buf_fini(&n->clients->shared);
 	free(n->clients);
 }
 
@@ -347,12 +348,13 @@ static bool update_store_view(struct node *n)
 	       v->state != old.state;
 }
 
+/* Clients do not hear of each term of an election: so many frames would make the next one fail. */
 void clients_turn(struct node *n)
 {
 	struct clients *c = n->clients;
 
-	if (update_store_view(n) || c->leader != node_leader(n) || c->term != node_term(n) ||
-		c->members_changed) {
+	if (update_store_view(n) || c->leader != node_leader(n) ||
+		(c->leader != 0 && c->term != node_term(n)) || c->members_changed) {
 		c->leader = node_leader(n);
 		c->term = node_term(n);
 		c->members_changed = false;
@@ -366,5 +368,5 @@ void clients_turn(struct node *n)
 
 bool clients_want_turn(const struct node *n)
 {
-	return n->clients->taking != NULL;
+	return n->clients->taking != NULL || n->clients->more_batches;
 }

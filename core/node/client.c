@@ -48,7 +48,7 @@ static void unlink_server(struct node *n)
 
 	c->doublings = MIN(c->doublings + c->stalled, DOUBLINGS_MAX);
 	c->stalled = false;
-	c->seeking_ms = 0;
+	c->seeks = false;
 	n->link.server = 0;
 	n->link.leader = 0;
 	n->link.synced = false;
@@ -374,6 +374,7 @@ static void take_frame(struct node *n, const void *body, size_t len)
 void node_server_frame(struct node *n, const void *body, size_t len)
 {
 	if (n->link.server != 0) {
+		n->own->client.frame_ms = n->now_ms;
 		wire_buf_append(&n->own->client.inbox, &len, sizeof len);
 		wire_buf_append(&n->own->client.inbox, body, len);
 	}
@@ -446,11 +447,12 @@ static void choose_server(struct node *n, const char *fault)
 {
 	struct client *c = &n->own->client;
 
-	if ((fault != NULL) != (c->seeking_ms != 0)) {
-		c->seeking_ms = fault != NULL ? n->now_ms : 0;
+	if ((fault != NULL) != c->seeks) {
+		c->seeks = fault != NULL;
 		n->env->server_seek(n->env->ctx, fault);
-	} else if (fault != NULL && !has_lease(n) && n->now_ms > c->seeking_ms + patience_ms(n)) {
-		leave(n, fault); /* there is no lease that the link could save */
+	} else if (fault != NULL && !has_lease(n) &&
+		   n->now_ms > MAX(c->frame_ms, c->linked_ms) + lease_length_ms(n->o.ttl_ms)) {
+		leave(n, fault); /* the server hangs, and there is no lease to save */
 	}
 }
 

@@ -226,8 +226,9 @@ struct client {
 	uint64_t idle_ms;      /* silence before this time is not the server's fault */
 	uint64_t tick_ms;
 	uint64_t heard_ms;    /* of the lease, at the last tick */
-	uint64_t answered_ms; /* when that last changed */
-	uint64_t seeking_ms;  /* since when the client looks for another server; 0: it does not */
+	uint64_t answered_ms; /* when that, or the leader, last changed */
+	uint64_t frame_ms;    /* when the last frame arrived */
+	bool seeks;           /* the client looks for another server */
 	bool stalled;         /* the server has used up its time to make progress */
 	uint64_t progress_ms;
 	uint64_t goal;      /* the log was committed up to here */

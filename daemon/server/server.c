@@ -170,6 +170,8 @@ static void plan_turn(struct server *s)
 
 static void flush(struct server *s)
 {
+	bool unflushed = false;
+
 	if (!s->marked || s->closing) {
 		return;
 	}
@@ -182,10 +184,10 @@ static void flush(struct server *s)
 	} else {
 		flush_node(s);
 		peers_flush(s->peers);
-		clients_flush(s->clients);
+		unflushed = clients_flush(s->clients);
 	}
 	plan_turn(s);
-	if (node_wants_turn(s->node)) {
+	if (unflushed || node_wants_turn(s->node)) {
 		(void)uv_idle_start(&s->more, on_more); /* fails only for a NULL callback */
 	} else {
 		(void)uv_idle_stop(&s->more); /* never fails */

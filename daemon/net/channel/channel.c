@@ -4,6 +4,7 @@
 #include <endian.h>
 #include <errno.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -202,7 +203,7 @@ size_t channel_buffered(const struct channel *c)
 
 static void write_queue(struct channel *c)
 {
-	if (!uv_is_active((uv_handle_t *)&c->timer)) {
+	if (!uv_is_active((uv_handle_t *)&c->timer) || uv_timer_get_repeat(&c->timer) != CHECK_MS) {
 		check_every(c, CHECK_MS);
 	}
 	for (int i = 0; i < FLUSH_WRITES_MAX && unwritten(c) > 0; i++) {
@@ -288,6 +289,8 @@ static void check_connection(struct channel *c)
 		channel_end(c, PEER_MUTE, "it does not answer");
 	} else if (c->admitted && tcp.tcpi_unacked == 0 && channel_queued(c) == 0) {
 		(void)uv_timer_stop(&c->timer); /* cannot fail */
+	} else if (tcp.tcpi_unacked == 0 && channel_queued(c) == 0) {
+		check_every(c, c->since_ms + ADMIT_MS - now_ms(c));
 	}
 }
 
@@ -300,6 +303,22 @@ static void trim_buffers(struct channel *c)
 	lanes_trim(&c->lanes);
 }
 
+/* Has connect(2) ended? In a busy process, the loop tells that late: the attempt would run out of
+ * time, or the server would close it as a silent one. */
+static bool is_writable(const struct channel *c)
+{
+	return poll(&(struct pollfd){.fd = c->fd, .events = POLLOUT}, 1, 0) == 1;
+}
+
+static void check_connect(struct channel *c)
+{
+	if (is_writable(c)) {
+		connect_ended(c);
+	} else if (now_ms(c) - c->since_ms >= CONNECT_MS) {
+		connect_next(c, ETIMEDOUT);
+	}
+}
+
 static void on_timer(uv_timer_t *timer)
 {
 	struct channel *c = timer->data;
@@ -309,8 +328,9 @@ static void on_timer(uv_timer_t *timer)
 	} else if (c->state != CHANNEL_CONNECTING) {
 		trim_buffers(c);
 		check_connection(c);
-	} else if (now_ms(c) - c->since_ms >= CONNECT_MS) {
-		connect_next(c, ETIMEDOUT);
+	}
+	if (c->state == CHANNEL_CONNECTING) {
+		check_connect(c);
 	}
 }
 

@@ -13,6 +13,7 @@
 #include "include/coordfs/util.h"
 
 #define SWEEP_MS 1000
+#define FLUSHES_PER_TURN 128u /* a few milliseconds: heartbeats must not wait for thousands */
 
 struct client {
 	struct clients *all; /* borrowed */
@@ -146,12 +147,16 @@ size_t clients_queued(const struct clients *all, uint64_t id)
 	return c != NULL ? channel_queued_in_order(c->channel) : SIZE_MAX / 2;
 }
 
-void clients_flush(struct clients *all)
+bool clients_flush(struct clients *all)
 {
-	for (struct client *c = TAKE(all->unflushed); c != NULL; c = c->next) {
+	for (unsigned i = 0; i < FLUSHES_PER_TURN && all->unflushed != NULL; i++) {
+		struct client *c = all->unflushed;
+
+		DL_DELETE(all->unflushed, c);
 		c->prev = NULL;
 		channel_flush(c->channel);
 	}
+	return all->unflushed != NULL;
 }
 
 static void on_frame(void *ctx, struct channel *channel, const void *body, size_t len)
@@ -203,6 +208,9 @@ static bool has_room(const struct clients *all, uint64_t token)
 {
 	size_t own = 0;
 
+	if (HASH_COUNT(all->by_id) < all->limits.clients_max / 2) {
+		return true; /* even if all are of this token */
+	}
 	for (const struct client *c = all->by_id; c != NULL; c = c->hh.next) {
 		own += c->token == token;
 	}
@@ -270,7 +278,8 @@ void clients_close(struct clients *all)
 	if (all == NULL) {
 		return;
 	}
-	clients_flush(all);
+	while (clients_flush(all)) {
+	}
 	while (all->by_id != NULL) {
 		client_free(all->by_id);
 	}

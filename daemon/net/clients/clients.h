@@ -49,6 +49,7 @@ void clients_send(struct clients *all, uint64_t id, const void *frame, size_t le
 size_t clients_queued(const struct clients *all, uint64_t id);
 /* `down` follows from the loop. */
 void clients_cut_off(struct clients *all, uint64_t id, const char *why);
-void clients_flush(struct clients *all);
+/* Writes to some of the clients. Returns whether others are left for the next turn. */
+bool clients_flush(struct clients *all);
 
 #endif

@@ -10,7 +10,7 @@
 #include "daemon/net/clients/greeting.h"
 
 #define HEAD_START_MS 200u /* of the first address; RFC 8305 suggests 100 to 250 */
-#define CHECK_MS 25u
+#define QUEUED_MS 8000u    /* more for busy servers to answer; arbitrary */
 
 struct attempt {
 	struct dial *dial; /* borrowed */
@@ -20,6 +20,7 @@ struct attempt {
 	struct channel *channel;   /* owned; NULL: not dialled, or failed */
 	uint64_t began_ms;
 	uint64_t until_ms;
+	bool is_member; /* the address is a server's own, and no load balancer's */
 	bool failed;
 };
 
@@ -47,9 +48,9 @@ static uint64_t now_ms(const struct dial *d)
 	return uv_now(d->timer.loop);
 }
 
-static void check_now(struct dial *d)
+static void check_in(struct dial *d, uint64_t ms)
 {
-	(void)uv_timer_start(&d->timer, on_timer, 0, CHECK_MS); /* cannot fail: it is not closing */
+	(void)uv_timer_start(&d->timer, on_timer, ms, 0); /* cannot fail: it is not closing */
 }
 
 static void fail(struct attempt *a, unsigned status, const char *reason)
@@ -60,7 +61,7 @@ static void fail(struct attempt *a, unsigned status, const char *reason)
 	d->greeted = d->greeted == a ? NULL : d->greeted;
 	d->events.failed(d->events.ctx, a->addr, status, reason);
 	channel_close(TAKE(a->channel));
-	check_now(d);
+	check_in(d, 0);
 }
 
 /* --- the greeting ------------------------------------------------------------------------ */
@@ -80,6 +81,7 @@ static void on_opened(void *ctx, struct channel *c)
 		}
 	}
 	d->greeted = a;
+	check_in(d, 0);
 	if (!d->moves) { /* a server that answers must not have worked for nothing */
 		a->until_ms = now_ms(d) + d->attempt_ms;
 	}
@@ -127,13 +129,46 @@ static void on_ended(void *ctx, struct channel *c, enum peer_fault fault, const 
 
 /* --- the round --------------------------------------------------------------------------- */
 
+/* If most members keep this client waiting, they are busy, or there is no majority. To dial them
+ * again would only cost the place in their queues. */
+static bool is_queued(const struct dial *d)
+{
+	size_t members = 0, waiting = 0;
+
+	for (const struct attempt *a = d->attempts; a < d->attempts + d->n; a++) {
+		members += a->is_member;
+		waiting += a->is_member && a->channel != NULL;
+	}
+	return !d->moves && d->greeted == NULL && waiting > members / 2;
+}
+
+static uint64_t deadline_ms(const struct attempt *a)
+{
+	return a->until_ms + (a->is_member && is_queued(a->dial) ? QUEUED_MS : 0);
+}
+
+/* When an attempt is next to be begun or ended. */
+static uint64_t next_check_ms(const struct dial *d)
+{
+	uint64_t at_ms = UINT64_MAX;
+
+	for (const struct attempt *a = d->attempts; a < d->attempts + d->n; a++) {
+		if (a->channel != NULL) {
+			at_ms = MIN(at_ms, deadline_ms(a));
+		} else if (!a->failed && d->greeted == NULL) {
+			at_ms = MIN(at_ms, d->began_ms + a->delay_ms);
+		}
+	}
+	return MAX(at_ms, now_ms(d));
+}
+
 /* Returns whether any attempt is still under way. */
 static bool end_overdue(struct dial *d)
 {
 	bool any = false;
 
 	for (struct attempt *a = d->attempts; a < d->attempts + d->n; a++) {
-		if (a->channel != NULL && now_ms(d) >= a->until_ms) {
+		if (a->channel != NULL && now_ms(d) >= deadline_ms(a)) {
 			d->slow = true;
 			fail(a, 0, "it does not answer");
 		}
@@ -161,7 +196,9 @@ static void on_timer(uv_timer_t *timer)
 			busy = true;
 		}
 	}
-	if (!busy) {
+	if (busy) {
+		check_in(d, next_check_ms(d) - now_ms(d));
+	} else {
 		dial_cancel(d);
 		d->events.over(d->events.ctx, d->slow);
 	}
@@ -182,12 +219,13 @@ void dial_begin(struct dial *d, const struct dial_round *round)
 		struct attempt *a = &d->attempts[i];
 
 		a->dial = d;
+		a->is_member = to->member != 0;
 		memcpy(a->addr, to->addr, sizeof a->addr);
 		a->resolver = resolver_ref(to->resolver);
 		/* A near server that is of no use must not win against a distant one. */
 		a->delay_ms = servers_avoids(to, now_ms(d)) ? d->attempt_ms / 2 : HEAD_START_MS;
 	}
-	check_now(d);
+	check_in(d, 0);
 }
 
 void dial_cancel(struct dial *d)

@@ -344,6 +344,25 @@ static void a_client_keeps_its_channel_until_another_server_admits_it(void **sta
 	assert_int_equal(traced(&c->log, "it is late"), 1);
 }
 
+/* The second client knows no members, and runs out of time twice meanwhile. */
+static void a_client_keeps_its_place_while_most_members_are_busy(void **state)
+{
+	char err[256];
+	const int first = listen_open(w.f->nodes[1].addr, err, sizeof err);
+	const int second = listen_open(w.f->nodes[2].addr, err, sizeof err);
+	const uint64_t since = uv_now(&w.f->loop);
+	struct client *c = dial(0), *other = dial(1);
+
+	(void)learn(c, 3);
+	AWAIT(w.f, traced(&other->log, "it does not answer") >= 2);
+	assert_true(
+		traced(&c->log, "it does not answer") == 0 || uv_now(&w.f->loop) - since >= 9000);
+	assert_int_equal(close(first), 0);
+	(void)serve(3, &roomy);
+	AWAIT(w.f, c->server == 3);
+	assert_int_equal(close(second), 0);
+}
+
 /* As behind a load balancer. */
 static void a_search_may_lead_to_the_same_server(void **state)
 {
@@ -685,6 +704,7 @@ int main(void)
 		IN_WORLD(a_client_gives_up_a_server_that_does_not_answer),
 		IN_WORLD(a_client_does_not_wait_for_one_address_after_the_other),
 		IN_WORLD(a_client_keeps_its_channel_until_another_server_admits_it),
+		IN_WORLD(a_client_keeps_its_place_while_most_members_are_busy),
 		IN_WORLD(a_search_may_lead_to_the_same_server),
 		IN_WORLD(a_client_that_stops_its_search_stays),
 		IN_WORLD(a_client_moves_to_its_home_when_both_are_ready),

@@ -211,6 +211,26 @@ static void the_end_of_a_holder_does_not_wait(void **state)
 	assert_true(other_expires(*state));
 }
 
+static void clients_do_not_hear_of_each_term_of_an_election(void **state)
+{
+	struct world *w = *state;
+	struct node *server = node_at(w, SERVER);
+	const uint64_t term = node_term(server);
+	struct wire_buf frame = {0};
+
+	isolate(w, SERVER);
+	keep(w, SERVER, CLIENT, WIRE__FRAME__BODY_SERVER_VIEW);
+	pass(w, TTL_MS / 5);
+	assert_int_equal(n_kept(w, SERVER, CLIENT), 1);
+	wire_encode_raft(&(struct raft_msg){.kind = RAFT_VOTE_REQ, .term = term + 1}, &frame);
+	node_frame(server, 3, frame.data + WIRE_FRAME_HEADER_BYTES,
+		frame.len - WIRE_FRAME_HEADER_BYTES);
+	wire_buf_fini(&frame);
+	settle(w);
+	assert_int_equal(node_term(server), term + 1);
+	assert_int_equal(n_kept(w, SERVER, CLIENT), 1);
+}
+
 static size_t relay_health(struct world *w, uint64_t unreached)
 {
 	Wire__Health health = WIRE__HEALTH__INIT;
@@ -254,16 +274,15 @@ static void discard(void *ctx, uint64_t client, const void *frame, size_t len)
 {
 }
 
-static void links_that_load_share_one_window(void **state)
+static struct node *join_many(struct world *w, size_t queued)
 {
-	struct world *w = *state;
 	struct node *server = node_at(w, 3);
 	Wire__ClientHello hello = WIRE__CLIENT_HELLO__INIT;
 	struct wire_buf frame = {0};
 
 	w->boxes[3].env.client_send = discard;
 	w->boxes[3].env.client_queued = report_queued;
-	queued_bytes = JOIN_WINDOW_BYTES / JOINERS;
+	queued_bytes = queued;
 	hello.stamp = 1;
 	wire_encode_frame(WIRE_FRAME(CLIENT_HELLO, client_hello, &hello), &frame);
 	for (uint64_t id = FIRST_JOINER; id < FIRST_JOINER + JOINERS; id++) {
@@ -273,6 +292,36 @@ static void links_that_load_share_one_window(void **state)
 	}
 	wire_buf_fini(&frame);
 	pass(w, 4 * TICK_MS);
+	return server;
+}
+
+static void batches_for_all_links_take_several_turns(void **state)
+{
+	struct world *w = *state;
+	struct node *server = join_many(w, 0);
+	const struct client_link *l;
+	size_t left;
+
+	lock(w, 1, "a", 1, EX, &held);
+	for (int i = 0; i < 8; i++) {
+		sleep_ms(w, TICK_MS);
+		tick(w, 1);
+		settle(w);
+	}
+	feed_concerns_all(server);
+	flush(w, 3);
+	DL_COUNT2(server->clients->wanting, l, left, want_next);
+	assert_int_equal(left, JOINERS - FEED_BATCHES_PER_TURN);
+	assert_true(node_wants_turn(server));
+	settle(w);
+	assert_null(server->clients->wanting);
+}
+
+static void links_that_load_share_one_window(void **state)
+{
+	struct world *w = *state;
+	struct node *server = join_many(w, JOIN_WINDOW_BYTES / JOINERS);
+
 	assert_int_equal(link_find(server, FIRST_JOINER)->state, LINK_LOADS);
 	node_client_down(server, FIRST_JOINER + 1);
 	settle(w);
@@ -293,7 +342,9 @@ int main(void)
 		WITH_CLIENT(only_a_client_that_holds_nothing_can_wait),
 		WITH_CLIENT(the_end_of_an_idle_client_waits_for_the_next_keep_alive),
 		WITH_CLIENT(the_end_of_a_holder_does_not_wait),
+		WITH_CLIENT(clients_do_not_hear_of_each_term_of_an_election),
 		WITH_CLIENT(only_a_change_of_health_is_passed_on_at_once),
+		WITH_CLIENT(batches_for_all_links_take_several_turns),
 		WITH_CLIENT(links_that_load_share_one_window),
 	};
 
