@@ -142,7 +142,7 @@ static size_t waiting_max(void)
 	struct rlimit files = {0};
 
 	(void)getrlimit(RLIMIT_NOFILE, &files); /* cannot fail */
-	return (size_t)MIN(WAITING_MAX, files.rlim_cur / 8 + 1);
+	return (size_t)MIN(WAITING_MAX, files.rlim_cur / 4 + 1);
 }
 
 int handshakes_offer(struct handshakes *all, int fd)

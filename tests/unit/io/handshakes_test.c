@@ -15,7 +15,7 @@
 #include "daemon/net/peers/tls.h"
 
 #define STEPS ((size_t)HANDSHAKE_STEPS_PER_TURN)
-#define DIALLERS 32u
+#define DIALLERS 40u
 
 struct dialler {
 	struct channel *channel;
@@ -201,7 +201,7 @@ static void a_low_limit_for_descriptors_shortens_the_queue(void **state)
 
 	assert_int_equal(getrlimit(RLIMIT_NOFILE, &files), 0);
 	assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){128, files.rlim_max}), 0);
-	dial(128 / 8 + 2, true);
+	dial(128 / 4 + 2, true);
 	assert_int_equal(setrlimit(RLIMIT_NOFILE, &files), 0);
 	assert_int_equal(fcntl(w.diallers[0].server_fd, F_GETFD), -1);
 	assert_int_equal(fcntl(w.diallers[1].server_fd, F_GETFD), 0);
