@@ -17,6 +17,7 @@
 #include "core/reports/hangs.h"
 #include "core/reports/progress.h"
 #include "core/reports/reach.h"
+#include "core/store/store.h"
 
 #define CHECK_MS UINT64_C(1000)
 #define REPEAT_MS UINT64_C(3000)
@@ -37,6 +38,7 @@ void health_tick(struct node *n)
 	}
 	h->checked_ms = n->now_ms;
 	conditions_refresh(n);
+	store_hear_unreplicated(n, conditions_any_member_has(n, PROBLEM_STORE_UNREPLICATED));
 	settings_compare(n);
 	hangs_check(n);
 	progress_measure(n);

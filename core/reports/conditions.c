@@ -249,7 +249,6 @@ static void refresh_store(struct node *n)
 	(void)snprintf(text, sizeof text, "%" PRIu64 " MiB", bypassed >> 20);
 	put(n, PROBLEM_STORE_BYPASSED, bypassed >= BYPASSED_BYTES ? text : NULL);
 	put(n, PROBLEM_STORE_FAULT, store_fault(n));
-	store_hear_unreplicated(n, conditions_any_member_has(n, PROBLEM_STORE_UNREPLICATED));
 }
 
 void conditions_refresh(struct node *n)
