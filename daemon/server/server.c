@@ -268,7 +268,7 @@ static void check_machine(struct server *s)
 {
 	struct core *c = node_core(s->node);
 	const char *unsafe = s->redis != NULL ? redis_unsafe_server(s->redis) : NULL;
-	const char *alone = s->redis != NULL ? redis_unreplicated_server(s->redis) : NULL;
+	char *alone = s->redis != NULL ? redis_describe_unreplicated(s->redis) : NULL;
 
 	s->checked_ms = uv_now(s->loop);
 	heap_tick(&s->heap, s->checked_ms);
@@ -279,6 +279,7 @@ static void check_machine(struct server *s)
 	}
 	if (alone != NULL) {
 		core_problem_set(c, PROBLEM_STORE_UNREPLICATED, alone);
+		free(alone);
 	} else {
 		core_problem_clear(c, PROBLEM_STORE_UNREPLICATED);
 	}

@@ -10,8 +10,10 @@
 #include "daemon/net/redis/redis.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <utlist.h>
 
+#include "daemon/disk/identity.h"
 #include "daemon/net/redis/internal.h"
 
 #define TICK_MS 50
@@ -487,11 +489,23 @@ enum store_state redis_state(const struct redis *r)
 	return full_master(r) != NULL ? STORE_FULL : STORE_READY;
 }
 
-const char *redis_unreplicated_server(const struct redis *r)
+char *redis_describe_unreplicated(const struct redis *r)
 {
 	const struct redis_link *l = master_alone_for(r, DOWN_MS);
+	const struct redis_replica *replica;
+	char *text;
 
-	return l != NULL ? l->addr : NULL;
+	if (l == NULL) {
+		return NULL;
+	}
+	replica = redis_replicas_failing(&l->replicas, uv_now(r->loop));
+	if (replica == NULL || !identity_addr_valid(replica->addr)) {
+		NEED_MEMORY(asprintf(&text, "the master is %s", l->addr) >= 0);
+	} else {
+		NEED_MEMORY(asprintf(&text, "the replica %s of the master %s", replica->addr,
+				    l->addr) >= 0);
+	}
+	return text;
 }
 
 const char *redis_unsafe_server(const struct redis *r)

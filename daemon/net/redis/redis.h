@@ -64,8 +64,9 @@ void redis_drop(struct redis *r, const struct store_key *key, uint32_t part);
 void redis_list(struct redis *r, uint64_t cluster, bool first);
 const char *redis_fault(const struct redis *r);
 enum store_state redis_state(const struct redis *r);
-/* The address of a master whose replicas have not confirmed for a while, borrowed. NULL: none. */
-const char *redis_unreplicated_server(const struct redis *r);
+/* Name a master whose replicas have not confirmed for a while, and the replica if it is known.
+ * The caller frees the text. NULL: none. */
+char *redis_describe_unreplicated(const struct redis *r);
 /* The address of a server that would lose acknowledged data in a crash, borrowed. NULL: none. */
 const char *redis_unsafe_server(const struct redis *r);
 /* See redis_trust_end(). */

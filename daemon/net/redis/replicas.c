@@ -125,6 +125,17 @@ bool redis_replicas_update(struct redis_replicas *set, const redisReply *role, u
 	return died;
 }
 
+const struct redis_replica *redis_replicas_failing(
+	const struct redis_replicas *set, uint64_t now_ms)
+{
+	const struct redis_replica *r = set->all;
+
+	while (r != NULL && (r->dead || follows(r, now_ms))) {
+		r = r->next;
+	}
+	return r;
+}
+
 void redis_replicas_doubt(struct redis_replicas *set)
 {
 	struct redis_replica *r;

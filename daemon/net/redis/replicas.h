@@ -44,6 +44,9 @@ struct redis_replica *redis_replicas_add(struct redis_replicas *set, const char 
 void redis_replicas_remove(struct redis_replicas *set, struct redis_replica *replica);
 /* Take a master's answer to ROLE, which has three elements. true: a replica is dead from now on. */
 bool redis_replicas_update(struct redis_replicas *set, const redisReply *role, uint64_t now_ms);
+/* The first one that fails, and is not dead yet. NULL: none. */
+const struct redis_replica *redis_replicas_failing(
+	const struct redis_replicas *set, uint64_t now_ms);
 /* The master was not watched for a while, and may be another one: REPLICA_DEAD_MS begin again. */
 void redis_replicas_doubt(struct redis_replicas *set);
 void redis_replicas_fini(struct redis_replicas *set);

@@ -111,7 +111,7 @@ behind_one_address() {
 	serve 1 "bind 127.0.0.1 $ADDRESS"
 	set_up add_replica "redis://$ADDRESS:$base"
 	promote redis "$LATE" replicaof no one
-	appears 1 store_unreplicated 'store: on node 1, .*into the log'
+	appears 1 store_unreplicated "store: on node 1, .*into the log.*: the replica 127.0.0.$LATE:$base of the master $ADDRESS:$base"
 	for i in $(seq 16); do
 		sleep 1
 		push "slow-$i"
