@@ -129,7 +129,9 @@ void upload_fail_stranded(struct node *n, store_put_fn *done)
 void upload_take_view(struct node *n, const Wire__ServerView *w)
 {
 	n->store->uploader.server_stores = w->stores;
-	n->store->uploader.server_state = (enum store_state)w->store_state;
+	/* In a state that only a newer release knows, the bytes go into the log. */
+	n->store->uploader.server_state =
+		(enum store_state)MIN(w->store_state, (uint32_t)STORE_UNREPLICATED);
 	n->o.store_inline = w->store_inline;
 	n->o.store_small_value = w->store_small_value;
 }

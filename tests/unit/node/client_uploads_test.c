@@ -237,6 +237,19 @@ static void a_server_without_a_store_calls_no_message_missing(void **state)
 	assert_int_equal(upload(w, 1, LEN), ST_BUSY);
 }
 
+static void a_client_uses_the_log_in_an_unknown_state_of_the_store(void **state)
+{
+	const uint64_t client = 4;
+	struct world *w = world_new(3);
+
+	elect(w, LEADER);
+	start_client(w, client, SERVER);
+	upload_take_view(
+		node_at(w, client), &(Wire__ServerView){.stores = true, .store_state = 99});
+	assert_int_equal(store_state(node_at(w, client)), STORE_UNREPLICATED);
+	world_free(w);
+}
+
 #define STORE_TEST(name) cmocka_unit_test_setup_teardown(name, setup_store, teardown)
 
 int main(void)
@@ -251,6 +264,7 @@ int main(void)
 		STORE_TEST(a_slow_store_does_not_fill_the_memory_of_the_server),
 		STORE_TEST(the_leader_sweeps_only_what_a_live_client_has_settled),
 		STORE_TEST(a_server_without_a_store_calls_no_message_missing),
+		cmocka_unit_test(a_client_uses_the_log_in_an_unknown_state_of_the_store),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
