@@ -156,9 +156,9 @@ static void renew_quota(const struct node *n, struct core_queue_op *op)
 	}
 }
 
-static enum store_route route(const struct node *n, bool bulk, enum status failure)
+static enum store_route route(const struct node *n, bool last, bool bulk, enum status failure)
 {
-	return store_route(&(struct store_facts){.kind = BYTES_OF_PUSH,
+	return store_route(&(struct store_facts){.kind = last ? BYTES_OF_LAST_LINE : BYTES_OF_PUSH,
 		.bulk = bulk,
 		.urgent = n->stopping,
 		.state = store_state(n),
@@ -221,7 +221,7 @@ static void bypass_store(struct node *n, struct core_queue_op *op)
 /* Ask again for the route of a push whose put is under way, or has failed. */
 static void reroute(struct node *n, struct core_queue_op *op, enum status failure)
 {
-	const enum store_route to = route(n, true, failure);
+	const enum store_route to = route(n, op->last, true, failure);
 
 	if (to == TO_BE_REFUSED) {
 		finish(n, op, failure, 0);
@@ -866,7 +866,7 @@ struct core_queue_op *core_queue_push_after(struct core *c, const struct core_pu
 		put_key(push, &once);
 		w.once = &once;
 	}
-	stores = route(n, store_takes(n, push->n, push_bytes(push)), ST_OK) != TO_LOG;
+	stores = route(n, push->last, store_takes(n, push->n, push_bytes(push)), ST_OK) != TO_LOG;
 	(stores ? put_lengths : put_messages)(push, &w);
 	w.queue = push->queue;
 	w.name = wire_name(push->name.bytes, push->name.len);

@@ -13,6 +13,7 @@ enum store_bytes_kind {
 	BYTES_OF_PUSH,       /* the caller waits for the result */
 	BYTES_OF_CHANGE,     /* of a value; the node has not made the change yet */
 	BYTES_OF_WRITE_BACK, /* of a change that was made: programs may have read them */
+	BYTES_OF_LAST_LINE,  /* of a closed file: its write has succeeded */
 };
 
 struct store_facts {

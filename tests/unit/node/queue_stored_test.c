@@ -171,6 +171,26 @@ static void a_push_that_no_replica_confirms_goes_into_the_log(void **state)
 	assert_has(w, 2, &popped, LONG, 1);
 }
 
+/* A shell ignores the result of close(2). */
+static void a_last_line_that_a_full_store_refuses_goes_into_the_log(void **state)
+{
+	const struct core_bytes line = {LONG, strlen(LONG)};
+	const struct core_push last = {
+		.name = name_of(Q), .messages = &line, .n = 1, .last = true, .mode = 0600};
+	struct world *w = *state;
+	struct one pushed = {0}, popped;
+
+	notice(w, 1);
+	pushed.op = core_queue_push(core_at(w, 1), &last, on_done, &pushed);
+	assert_int_not_equal(asked[1].put.number, 0);
+	node_store_put_done(node_at(w, 1), &asked[1].put, ST_NO_SPACE);
+	flush(w, 1);
+	pop(w, 2, &popped);
+	a_while(w);
+	assert_answer(&pushed, ST_OK);
+	assert_has(w, 2, &popped, LONG, 1);
+}
+
 static void looked(void *arg, enum status st)
 {
 	assert_int_equal(st, ST_OK);
@@ -216,6 +236,9 @@ static void a_listing_tells_lost_bytes_from_a_job_that_is_done(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(
+			a_last_line_that_a_full_store_refuses_goes_into_the_log, setup,
+			teardown_nodes),
 		cmocka_unit_test_setup_teardown(
 			a_listing_tells_lost_bytes_from_a_job_that_is_done, setup, teardown_nodes),
 		cmocka_unit_test_setup_teardown(
