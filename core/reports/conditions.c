@@ -17,7 +17,6 @@
 #define INOTIFY_LATE_MS 10000u              /* twice the wait in a busy directory */
 #define DISK_FILLING_BYTES (UINT64_C(256) << 20) /* four periods of the default --snapshot-log */
 #define DISK_FILLING_PARTS 4u                    /* of a small disk */
-#define BYPASSED_BYTES (UINT64_C(32) << 20)      /* more than a short failover leaves; arbitrary */
 
 struct machine {
 	uint64_t id;
@@ -241,16 +240,6 @@ static void refresh_certificates(struct node *n)
 	put(n, PROBLEM_CERTIFICATE_EXPIRES, text[0] != '\0' ? text : NULL);
 }
 
-static void refresh_store(struct node *n)
-{
-	const uint64_t bypassed = store_bypassed_bytes(n);
-	char text[DETAIL_BYTES];
-
-	(void)snprintf(text, sizeof text, "%" PRIu64 " MiB", bypassed >> 20);
-	put(n, PROBLEM_STORE_BYPASSED, bypassed >= BYPASSED_BYTES ? text : NULL);
-	put(n, PROBLEM_STORE_FAULT, store_fault(n));
-}
-
 void conditions_refresh(struct node *n)
 {
 	struct conditions *c = n->conditions;
@@ -262,7 +251,7 @@ void conditions_refresh(struct node *n)
 	refresh_shares(n);
 	refresh_certificates(n);
 	put(n, PROBLEM_INOTIFY_LATE, c->inotify_lag_ms >= INOTIFY_LATE_MS ? "" : NULL);
-	refresh_store(n);
+	put(n, PROBLEM_STORE_FAULT, store_fault(n));
 	for (enum core_problem what = 0; what < PROBLEMS_; what++) {
 		if (c->until_ms[what] != 0 && n->now_ms >= c->until_ms[what]) {
 			put(n, what, NULL);

@@ -4,12 +4,17 @@
  * The count reads the state, so it does not depend on who wrote the bytes, or why they took the
  * log. It goes round all queues and values, a part in each tick.
  */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "include/coordfs/problem.h"
 #include "core/state/values/data.h"
 #include "core/store/internal.h"
 
 /* Queues, chunks, values or pieces that one tick looks at. Arbitrary: some ten microseconds. */
 #define STEPS 1024u
-#define REST_MS 1000 /* between two rounds; arbitrary */
+#define REST_MS 1000    /* between two rounds; arbitrary */
+#define PROBLEM_MIB 32u /* more than a short failover leaves; arbitrary */
 
 /* false: no queue is left. */
 static bool count_messages(const struct node *n, struct bypassed *b)
@@ -46,6 +51,18 @@ static bool count_values(const struct node *n, struct bypassed *b)
 	return v != NULL;
 }
 
+static void report(struct node *n, uint64_t mib)
+{
+	char text[32];
+
+	if (mib < PROBLEM_MIB) {
+		core_problem_clear(core_of_node(n), PROBLEM_STORE_BYPASSED);
+		return;
+	}
+	(void)snprintf(text, sizeof text, "%" PRIu64 " MiB", mib);
+	core_problem_set(core_of_node(n), PROBLEM_STORE_BYPASSED, text);
+}
+
 void bypassed_tick(struct node *n)
 {
 	struct bypassed *b = &n->store->bypassed;
@@ -55,6 +72,7 @@ void bypassed_tick(struct node *n)
 	}
 	if ((b->file != 0 || !count_messages(n, b)) && !count_values(n, b)) {
 		*b = (struct bypassed){.bytes = b->sum, .due_ms = n->now_ms + REST_MS};
+		report(n, b->bytes >> 20);
 	}
 }
 
