@@ -516,6 +516,11 @@ const struct log_row log_rows[] = {
 		"expected",
 		"correct what the line names, in Redis or in the options that begin with --store",
 		.see = "reference/redis.md#the-server"},
+	{"store.replica_dead", "warning",
+		"a replica of Redis has failed for 15 seconds while another one confirms, so "
+		"writes go on without it. If it took over, they would be lost",
+		"bring the replica back. Do not promote it before it has caught up",
+		.see = "reference/redis.md#failover"},
 	{"store.unknown", "warning",
 		"Redis does not tell its settings, so coordd cannot check that it syncs what it "
 		"acknowledges",

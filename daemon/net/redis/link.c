@@ -419,6 +419,11 @@ static void take_replicas(struct redis_link *l, const redisReply *role)
 	if (!l->replicas.follow) {
 		redis_link_set_alone(l);
 	}
+	if (died) {
+		trace(l, TRACE_WARN, "store.replica_dead",
+			"a replica of this master counts as dead: do not promote it before it has "
+			"caught up");
+	}
 	if (died && l->wanted == REDIS_WANTS_MASTER) { /* the name may lead to that replica */
 		lose(l, "a replica counts as dead: coordd looks for the master anew");
 	}

@@ -137,6 +137,7 @@ dead_replicas_do_not_keep_the_bytes_out_of_redis() {
 	wait_until 10 bypassed_is -ge 5000
 	no_job_is_lost 1
 	goes 1 store_unreplicated
+	grep -q "WARN store.replica_dead server=127.0.0.1:$base " "$cluster/node1/coordd.log"
 	wait_until 10 bypassed_is = 0
 }
 
