@@ -35,14 +35,20 @@ appears() { wait_until 20 reports "$@"; } # NODE PROBLEM PATTERN
 
 goes() { wait_until 20 does_not_report "$@"; } # NODE PROBLEM
 
-# follow_advice NODE PROBLEM COMMAND [WHERE]: takes `coordctl COMMAND ...` from each next step that NODE gives for the problem, and
-# runs it as a person would paste it, on that machine or on WHERE. FILE becomes $work/advised.
+# advised NODE PROBLEM COMMAND: prints `coordctl COMMAND ...` from each next step that NODE gives for the problem. FILE becomes
+# $work/advised.
+advised() {
+	report_on "$1" problems | jq -er --arg p "$2" --arg command "coordctl $3" \
+		'.problems[] | select(.problem == $p) | .advice | split("`")[] | select(startswith($command)) | sub(" FILE$"; " advised")' ||
+		fail "the next step for $2 lacks 'coordctl $3'"
+}
+
+paste_on() { env -C "$work" PATH="$(realpath "$BUILD"):$PATH" COORDFS_SOCKET="$(socket_of "$1")" bash -ec "$2"; } # NODE COMMANDS
+
+# follow_advice NODE PROBLEM COMMAND [WHERE [ARGUMENTS]]: runs what is advised as a person would paste it, on that machine or on WHERE.
 follow_advice() {
 	local commands
-	commands=$(report_on "$1" problems | jq -er --arg p "$2" --arg command "coordctl $3" \
-		'.problems[] | select(.problem == $p) | .advice | split("`")[] | select(startswith($command)) | sub(" FILE$"; " advised")') ||
-		fail "the next step for $2 lacks 'coordctl $3'"
-	env -C "$work" PATH="$(realpath "$BUILD"):$PATH" COORDFS_SOCKET="$(socket_of "${4:-$1}")" bash -ec "$commands"
+	commands=$(advised "$1" "$2" "$3") && paste_on "${4:-$1}" "$commands ${5:-}"
 }
 
 # A kernel that lacks something is a problem that no test can mend.

@@ -144,6 +144,8 @@ a_server_without_a_supervisor_has_that_problem_until_it_is_stopped() {
 		mc start 1
 	done
 	appears 1 crashing 'machine: on node 1, coordd is killed'
+	follow_advice 1 crashing debug
+	grep -q 'coordd is killed or crashes' "$work"/coordfs-debug-*.txt
 	mc stop 1
 	mc start 1
 	does_not_report 1 crashing

@@ -295,6 +295,7 @@ run_client() {
 
 # In a pid namespace, /proc of the outer one is of no use to coordd.
 a_kernel_that_hides_processes() {
+	local problem
 	! status_on 1 | grep "^! kernel" || skip "this kernel does so anyway"
 	(umask 077 && ctl --json token --client --name further | jq -r .token >"$work/token")
 	run_client unshare --pid --fork --kill-child=TERM "$TOOLS/mount_no_exit_statuses" 2>"$work/client.log" &
@@ -302,6 +303,18 @@ a_kernel_that_hides_processes() {
 	appears 1 no_descendants 'kernel: on .*cannot find the processes'
 	appears 1 no_exit_status 'kernel: on .*cannot learn the exit status'
 	grep -q fs.no_kcmp "$work/client.log" || fail "no warning of kcmp"
+	follow_advice 1 no_exit_status status "$work/client" | grep 'cannot learn the exit status'
+	for problem in unseen_callers no_descendants; do
+		expect_status 7 follow_advice 1 "$problem" 'lock run' "$work/client" "hidden -- flock -n -E 7 '$(lock 1 hidden)' true"
+	done
+	for problem in unseen_callers no_exit_status; do
+		ctl queue set --max-deliveries 1 hidden
+		ctl queue push hidden good bad
+		follow_advice 1 "$problem" 'queue run' "$work/client" '-n -I {} hidden -- test {} = good' || [ $? = 1 ]
+		wait_until 10 grep -x bad "$(queue 1 hidden)@dead@peek"
+		expect_equal bad "$(cat "$(queue 1 hidden)"{,@dead}@peek)" "the jobs that are left"
+		ctl queue delete hidden
+	done
 	kill "$(pgrep -P $!)"
 	wait $!
 }
@@ -336,13 +349,16 @@ a_client_that_is_gone() {
 }
 
 a_client_without_a_server() {
-	local node
+	local node command token
+	token=$(ctl clients | awk 'NR == 2 { print $NF }')
 	for node in 1 2 3; do
 		mc kill "$node"
 	done
 	appears c1 no_server 'cluster: this client reaches no server'
+	command=$(advised c1 no_server 'token list')
 	mc up
 	goes c1 no_server
+	paste_on 1 "$command" | grep -wF "${token:?}"
 }
 
 a_clients_directory_is_refused_as_that_of_a_node() {

@@ -173,6 +173,8 @@ static void a_table_of_locks_that_fills_is_reported(void **state)
 	lock(w, 2, "only", 1, EX, &ask);
 	pass(w, 1000);
 	assert_true(has(w, 3, PROBLEM_LOCK_TABLE));
+	assert_true(says(w, 3, CORE_REPORT_PROBLEMS, "`coordctl lock list`"));
+	assert_true(says(w, 3, CORE_REPORT_LOCKS, "\"only\""));
 	unlock(w, 2, "only", 1);
 	pass(w, 1000);
 	assert_false(has(w, 3, PROBLEM_LOCK_TABLE));
