@@ -59,8 +59,9 @@ static const struct problem_row rows[PROBLEMS_] = {
 		.see = "reference/repairs.md#a-node-is-not-reached"},
 	[PROBLEM_MEMBER_UNDIALABLE] = {"member_undialable", "node", "node", PROBLEM_WARNING,
 		SEEN_BY_ALL, "CoordfsMemberUndialable", "5m", "cannot be dialled at its address",
-		"check its name in DNS, its firewall and its --listen. If its address has changed "
-		"for good, run `coordctl leave` there, and let it join again",
+		"check its name in DNS, its firewall and its --listen. If the name has a new IP "
+		"address, stop and start coordd there. If its address is lost for good, run "
+		"`coordctl leave` there, and let it join again",
 		.cause = "a node has a channel to a voter, but has failed three times in a row to "
 			 "open another one. Clients may not reach that voter either, and two such "
 			 "voters cannot reach each other",

@@ -12,6 +12,14 @@ static bool has_caught_up(const struct raft *r)
 	return MIN(raft_applied(r), raft_durable_index(r)) + BEHIND_MAX >= raft_leader_told(r);
 }
 
+static bool is_forwarded_for_a_voter(const struct node *n, uint64_t member)
+{
+	const struct raft_server *witness = raft_config_find(
+		raft_config(n->raft), reach_witness(n, member, LINK_FAULT_FORWARDED));
+
+	return witness != NULL && witness->voter;
+}
+
 static const char *why_member_is_unready(const struct node *n)
 {
 	const struct raft_config *config = raft_config(n->raft);
@@ -29,6 +37,10 @@ static const char *why_member_is_unready(const struct node *n)
 		if (s->voter && reach_witness(n, s->id, LINK_FAULT_FORWARDED) == n->o.raft.id) {
 			return "this node reaches a voter only through another node: see 'coordctl "
 			       "status'";
+		}
+		if (s->voter && is_forwarded_for_a_voter(n, s->id)) {
+			return "a voter reaches another one only through a third node: see "
+			       "'coordctl status'";
 		}
 		voters += s->voter;
 	}

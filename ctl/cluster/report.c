@@ -213,18 +213,22 @@ static void print_problems(const cJSON *report)
 }
 
 /* This is no problem of the report, so that `status --check` accepts such a cluster. */
-static void warn_of_two_voters(const cJSON *nodes)
+static void warn_of_few_voters(const cJSON *nodes)
 {
 	const cJSON *node;
-	unsigned voters = 0;
+	unsigned members = 0, voters = 0;
 
 	cJSON_ArrayForEach(node, cJSON_GetObjectItemCaseSensitive(nodes, "nodes"))
 	{
+		members++;
 		voters += ctl_is(node, "voter");
 	}
 	if (voters == 2) {
 		(void)puts("There are only two voters: the loss of either stops the cluster. Add a "
 			   "third.\n");
+	} else if (voters == 1 && members > 1) {
+		(void)puts("There is only one voter: its loss stops the cluster. See 'coordctl "
+			   "members promote --help'.\n");
 	}
 }
 
@@ -241,7 +245,7 @@ static void print_status(const struct answer *a)
 	const double clients = ctl_number(a[NODES].json, "clients");
 
 	print_problems(a[PROBLEMS].json);
-	warn_of_two_voters(a[NODES].json);
+	warn_of_few_voters(a[NODES].json);
 	print_nodes(a[NODES].json, raft);
 	if (clients > 0) {
 		(void)printf("%.0f %s: 'coordctl clients [PATTERN]' has the names\n", clients,

@@ -77,7 +77,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: cannot be dialled at its address"
-          description: "Next step: check its name in DNS, its firewall and its --listen. If its address has changed for good, run `coordctl leave` there, and let it join again."
+          description: "Next step: check its name in DNS, its firewall and its --listen. If the name has a new IP address, stop and start coordd there. If its address is lost for good, run `coordctl leave` there, and let it join again."
       - alert: CoordfsNodeBehind
         expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="catching_up"}, "node", "$1", "exported_node", "(.+)"))
         for: 5m

@@ -45,9 +45,22 @@ a_node_that_joins_by_its_name_can_be_dialled() {
 two_voters_are_named_but_pass_the_check() {
 	wait_until 20 ctl_on 1 status --check
 	status_on 1 | grep "$TWO_VOTERS"
+	ctl_on 1 members demote 2
+	wait_until 20 has_voters 1
+	status_on 1 | grep 'only one voter'
+	wait_until 20 ctl_on 1 members promote 2
 	boot 3 --join "n1:$NET_PORT" --listen "n3:$NET_PORT"
 	wait_until 30 has_voters 3
 	expect_failure grep "$TWO_VOTERS" <(status_on 1)
+}
+
+a_node_that_forwards_between_voters_is_not_ready() {
+	wait_until 20 report_on "$n1" readyz
+	ip -n "$(host 2)" route add blackhole "$NET.3"
+	appears "$n1" member_forwarded 'node [23]: '
+	curl -s --unix-socket "$n1/http.sock" http://localhost/readyz | grep 'only through a third node'
+	ip -n "$(host 2)" route del blackhole "$NET.3"
+	wait_until 30 report_on "$n1" readyz
 }
 
 a_voter_whose_address_has_changed_is_a_problem() {
@@ -110,6 +123,7 @@ net_options=(--secret-file "$work/secret" --http off --ttl $((3000 + 500 * SLOW)
 run_cases \
 	a_node_that_joins_by_its_name_can_be_dialled \
 	two_voters_are_named_but_pass_the_check \
+	a_node_that_forwards_between_voters_is_not_ready \
 	a_voter_whose_address_has_changed_is_a_problem \
 	a_lost_session_says_that_the_machine_stood_still \
 	a_node_that_was_removed_while_it_was_down_says_so \
