@@ -129,6 +129,11 @@ static void on_ended(void *ctx, struct channel *c, enum peer_fault fault, const 
 
 /* --- the round --------------------------------------------------------------------------- */
 
+static bool is_connected(const struct attempt *a)
+{
+	return a->channel != NULL && channel_addr(a->channel)[0] != '\0';
+}
+
 /* If most members keep this client waiting, they are busy, or there is no majority. To dial them
  * again would only cost the place in their queues. */
 static bool is_queued(const struct dial *d)
@@ -137,7 +142,7 @@ static bool is_queued(const struct dial *d)
 
 	for (const struct attempt *a = d->attempts; a < d->attempts + d->n; a++) {
 		members += a->is_member;
-		waiting += a->is_member && a->channel != NULL;
+		waiting += a->is_member && is_connected(a);
 	}
 	return !d->moves && d->greeted == NULL && waiting > members / 2;
 }

@@ -3,6 +3,8 @@
  */
 #include "tests/unit/io/peers_fixture.h"
 
+#include <dlfcn.h>
+#include <netdb.h>
 #include <signal.h>
 
 #include "daemon/net/clients/clients.h"
@@ -363,6 +365,35 @@ static void a_client_keeps_its_place_while_most_members_are_busy(void **state)
 	assert_int_equal(close(second), 0);
 }
 
+#define HANGING_HOST "hangs.invalid"
+
+/* Takes the place of the C library's function. One lookup never ends. */
+int getaddrinfo(
+	const char *name, const char *service, const struct addrinfo *req, struct addrinfo **pai)
+{
+	__typeof__(getaddrinfo) *real;
+
+	while (name != NULL && strcmp(name, HANGING_HOST) == 0) {
+		(void)pause();
+	}
+	*(void **)&real = dlsym(RTLD_NEXT, "getaddrinfo");
+	return real(name, service, req, pai);
+}
+
+/* Its load balancer is dialled again only in the next round. The second client is the clock. */
+static void a_client_keeps_no_place_at_members_that_it_cannot_look_up(void **state)
+{
+	char err[256];
+	const int balancer = listen_open(w.f->nodes[1].addr, err, sizeof err);
+	struct raft_server member = {.id = 2, .addr = HANGING_HOST ":1"};
+	struct client *c = dial(0), *other = dial(1);
+
+	uplink_set_servers(c->uplink, &(struct raft_config){.servers = &member, .n = 1});
+	AWAIT(w.f, traced(&other->log, "it does not answer") >= 2);
+	assert_true(traced(&c->log, "it does not answer") >= 2);
+	assert_int_equal(close(balancer), 0);
+}
+
 /* As behind a load balancer. */
 static void a_search_may_lead_to_the_same_server(void **state)
 {
@@ -705,6 +736,7 @@ int main(void)
 		IN_WORLD(a_client_does_not_wait_for_one_address_after_the_other),
 		IN_WORLD(a_client_keeps_its_channel_until_another_server_admits_it),
 		IN_WORLD(a_client_keeps_its_place_while_most_members_are_busy),
+		IN_WORLD(a_client_keeps_no_place_at_members_that_it_cannot_look_up),
 		IN_WORLD(a_search_may_lead_to_the_same_server),
 		IN_WORLD(a_client_that_stops_its_search_stays),
 		IN_WORLD(a_client_moves_to_its_home_when_both_are_ready),
