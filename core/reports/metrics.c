@@ -47,6 +47,12 @@ struct figures {
 		logged_renewals, expired_leases, heap, resident, backup;
 };
 
+/* A member, or a client that a series of a problem names. */
+struct named_node {
+	uint64_t id;
+	UT_hash_handle hh; /* scrape->named */
+};
+
 struct scrape {
 	struct node *node;
 	struct figures figures;
@@ -56,6 +62,7 @@ struct scrape {
 	bool has_head;               /* its help and type are printed */
 	struct turns queues;         /* that are shown */
 	bool problems_cut;
+	struct named_node *named; /* uthash; owned */
 	struct wire_buf text;
 };
 
@@ -242,13 +249,8 @@ static void put_problem(struct scrape *s, const struct problem *p)
 
 	wire_buf_print(sample(s), "{problem=\"%s", row->name);
 	if (row->label != NULL && p->node != 0) {
-		const char *host = news_host(s->node, p->node);
-
 		wire_buf_print(&s->text, "\",%s=\"%" PRIu64, row->label, p->node);
-		if (host[0] != '\0') {
-			wire_buf_print(&s->text, "\",node_host=\"");
-			put_escaped(&s->text, host, strlen(host));
-		}
+		(void)TABLE_GET(s->named, id, p->node);
 	} else if (row->label != NULL) {
 		wire_buf_print(&s->text, "\",%s=\"", row->label);
 		put_escaped(&s->text, p->name.bytes, p->name.len);
@@ -307,6 +309,26 @@ static void put_problems(struct scrape *s)
 		}
 		s->problems_cut = s->problems_cut || of->cut;
 		turns_fini(of);
+	}
+}
+
+/* Scripts match whole series of problems, so the host name is no label of those. */
+static void put_hosts(struct scrape *s)
+{
+	const struct raft_config *config = node_members(s->node);
+
+	put_head(s);
+	for (size_t i = 0; i < config->n; i++) {
+		(void)TABLE_GET(s->named, id, config->servers[i].id);
+	}
+	for (const struct named_node *m = s->named; m != NULL; m = m->hh.next) {
+		const char *host = news_host(s->node, m->id);
+
+		if (host[0] != '\0') {
+			wire_buf_print(sample(s), "{node=\"%" PRIu64 "\",node_host=\"", m->id);
+			put_escaped(&s->text, host, strlen(host));
+			wire_buf_print(&s->text, "\"} 1\n");
+		}
 	}
 }
 
@@ -483,9 +505,12 @@ static void put_http_failures(struct scrape *s)
 /* tests/unit/node/problem_table_test.c compares docs/reference/health.md with these rows. */
 static const struct metric metrics[] = {
 	{{"info", "version", "gauge", "Always 1."}, .put = put_info},
-	{{"problem", "problem, and node with node_host, queue, lock, key, host, token or setting",
-		 "gauge", "1 for each problem that this node reports, up to 100 of a type."},
+	{{"problem", "problem, and node, queue, lock, key, host, token or setting", "gauge",
+		 "1 for each problem that this node reports, up to 100 of a type."},
 		.put = put_problems},
+	{{"node_info", "node, node_host", "gauge",
+		 "1 for each member, and for each client that has a problem."},
+		.put = put_hosts},
 	{{"cut", "series", "gauge", "1: there are more problems, or queues, than have a series."},
 		.put = put_cut},
 	{{"raft_term", "", "gauge", "Current Raft term."}, FIGURE(term)},
@@ -625,6 +650,7 @@ char *metrics_text(struct core *c, const struct metrics_path *paths, size_t n_pa
 		s.metric->put(&s);
 	}
 	turns_fini(&s.queues);
+	TABLE_FREE(s.named);
 	wire_buf_append(&s.text, "", 1);
 	return (char *)s.text.data;
 }

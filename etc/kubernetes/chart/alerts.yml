@@ -16,7 +16,8 @@ groups:
         annotations:
           summary: "no node answers, or Prometheus finds none: start the servers"
       - alert: CoordfsNodeRemoved
-        expr: label_replace(coordfs_problem{problem="node_removed"}, "node", "$1", "exported_node", "(.+)")
+        expr: label_replace(coordfs_problem{problem="node_removed"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)")
+          or ignoring (node_host) label_replace(coordfs_problem{problem="node_removed"}, "node", "$1", "exported_node", "(.+)")
         for: 30s
         labels: {severity: critical}
         annotations:
@@ -44,112 +45,128 @@ groups:
           summary: "{{ $labels.instance }}: this client reaches no server"
           description: "Next step: check that a server runs at an address of --connect, and that `coordctl token list` there shows the token."
       - alert: CoordfsRequestsHang
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="requests_hang"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="requests_hang"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="requests_hang"}, "node", "$1", "exported_node", "(.+)"))
         for: 0s
         labels: {severity: critical}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: requests hang"
           description: "Next step: check the network, the disk and the load of that machine, and of the one for which it waits. If they are well, report a bug with the file of `coordctl debug`."
       - alert: CoordfsMemberDead
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="member_dead"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="member_dead"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="member_dead"}, "node", "$1", "exported_node", "(.+)"))
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: it is down or cut off, and has no session"
           description: "Next step: start coordd there, or replace or remove the node."
       - alert: CoordfsMemberUnreachable
-        expr: label_replace(coordfs_problem{problem="member_unreachable"}, "node", "$1", "exported_node", "(.+)")
+        expr: label_replace(coordfs_problem{problem="member_unreachable"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)")
+          or ignoring (node_host) label_replace(coordfs_problem{problem="member_unreachable"}, "node", "$1", "exported_node", "(.+)")
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }}: {{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: is not reached"
           description: "Next step: run `coordctl status` on the node that does not reach it."
       - alert: CoordfsMemberForwarded
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="member_forwarded"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="member_forwarded"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="member_forwarded"}, "node", "$1", "exported_node", "(.+)"))
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: is reached only through a third node"
           description: "Next step: open its port to all other nodes, or repair the network between them."
       - alert: CoordfsMemberUndialable
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="member_undialable"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="member_undialable"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="member_undialable"}, "node", "$1", "exported_node", "(.+)"))
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: cannot be dialled at its address"
           description: "Next step: check its name in DNS, its firewall and its --listen. If the name has a new IP address, stop and start coordd there. If its address is lost for good, run `coordctl leave` there, and let it join again."
       - alert: CoordfsNodeBehind
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="catching_up"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="catching_up"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="catching_up"}, "node", "$1", "exported_node", "(.+)"))
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: is catching up"
           description: "Next step: wait. If there is no progress, check its disk and its link to the leader."
       - alert: CoordfsClockWrong
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="clock"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="clock"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="clock"}, "node", "$1", "exported_node", "(.+)"))
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: the clock is off the cluster's time"
           description: "Next step: run NTP on that machine."
       - alert: CoordfsDiskLow
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="disk_full"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="disk_full"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="disk_full"}, "node", "$1", "exported_node", "(.+)"))
         for: 0s
         labels: {severity: critical}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: the disk with the data is full: changes may be refused"
           description: "Next step: make room on that disk, but delete nothing below --dir."
       - alert: CoordfsDiskFilling
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="disk_filling"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="disk_filling"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="disk_filling"}, "node", "$1", "exported_node", "(.+)"))
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: the disk with the data is almost full"
           description: "Next step: make room on that disk, but delete nothing below --dir."
       - alert: CoordfsSnapshotFailed
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="snapshot_failed"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="snapshot_failed"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="snapshot_failed"}, "node", "$1", "exported_node", "(.+)"))
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: a snapshot does not fit on the disk"
           description: "Next step: make room on that disk: coordd tries again by itself."
       - alert: CoordfsWriteFailed
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="write_failed"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="write_failed"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="write_failed"}, "node", "$1", "exported_node", "(.+)"))
         for: 0s
         labels: {severity: critical}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: coordd cannot write below --dir"
           description: "Next step: check that disk for room, free inodes, permissions and errors: coordd tries again by itself."
       - alert: CoordfsDirRemoved
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="dir_removed"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="dir_removed"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="dir_removed"}, "node", "$1", "exported_node", "(.+)"))
         for: 0s
         labels: {severity: critical}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: the data directory is gone or incomplete: coordd would not find its data at the next start"
           description: "Next step: move back what was moved within one file system. Otherwise run `coordctl backup FILE` before coordd stops, on another server if there is one, and replace this node, or restore if no other has the data. If no backup succeeds, copy values and jobs from the mount. A client needs only a stop and a start."
       - alert: CoordfsWritesLost
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="writes_lost"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="writes_lost"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="writes_lost"}, "node", "$1", "exported_node", "(.+)"))
         for: 0s
         labels: {severity: critical}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: writes to values were lost"
           description: "Next step: find their keys under cache.write_lost in the log of that machine, and write them anew."
       - alert: CoordfsSnapshotRefused
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="snapshot_refused"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="snapshot_refused"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="snapshot_refused"}, "node", "$1", "exported_node", "(.+)"))
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: a snapshot has arrived damaged"
           description: "Next step: wait, as coordd asks for it again. If the problem stays, check the disks of both nodes."
       - alert: CoordfsDamage
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="damage"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="damage"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="damage"}, "node", "$1", "exported_node", "(.+)"))
         for: 0s
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: data on the disk is damaged"
           description: "Next step: keep all nodes running, as coordd repairs it from the others. Then check that disk."
       - alert: CoordfsStalled
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="stalled"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="stalled"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="stalled"}, "node", "$1", "exported_node", "(.+)"))
         for: 30s
         labels: {severity: critical}
         annotations:
@@ -163,14 +180,16 @@ groups:
           summary: "queue {{ $labels.queue }}: no node can read some of its messages"
           description: "Next step: put the files of backlog/ back, or give the messages up with `coordctl queue skip -- '{{ $labels.queue | reReplaceAll `@.*` `` | reReplaceAll `'` `'\\''` }}'`."
       - alert: CoordfsBackupFailed
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="backup_failed"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="backup_failed"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="backup_failed"}, "node", "$1", "exported_node", "(.+)"))
         for: 0s
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: the last backup has failed"
           description: "Next step: remove the cause, and run `coordctl backup FILE` on that node again."
       - alert: CoordfsQuota
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="quota",token=""}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="quota",token=""} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="quota",token=""}, "node", "$1", "exported_node", "(.+)"))
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -184,119 +203,136 @@ groups:
           summary: "token {{ $labels.token }}: its quota is nearly full"
           description: "Next step: consume messages or remove values that count for this token; or raise its quota: replace it by a token with a larger --quota, or change quota= in the file of HTTP tokens."
       - alert: CoordfsStoreFault
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="store_fault"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="store_fault"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="store_fault"}, "node", "$1", "exported_node", "(.+)"))
         for: 30s
         labels: {severity: critical}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: Redis cannot be used"
           description: "Next step: check Redis, and the options of that node that begin with --store."
       - alert: CoordfsStoreUnsafe
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="store_unsafe"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="store_unsafe"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="store_unsafe"}, "node", "$1", "exported_node", "(.+)"))
         for: 0s
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: a crash of Redis would lose what was acknowledged"
           description: "Next step: on each running server of Redis, run `CONFIG SET appendonly yes`, `CONFIG SET appendfsync always` and `CONFIG SET no-appendfsync-on-rewrite no`. When INFO shows aof_rewrite_in_progress:0, aof_rewrite_scheduled:0 and aof_last_bgrewrite_status:ok, run `CONFIG REWRITE`. Do not restart Redis with these settings before that: it would start empty."
       - alert: CoordfsStoreUnreplicated
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="store_unreplicated"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="store_unreplicated"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="store_unreplicated"}, "node", "$1", "exported_node", "(.+)"))
         for: 30s
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: new messages and values go into the log, because no replica confirms for Redis, or not each one that may take over"
           description: "Next step: bring the replica back, or finish the failover if it was promoted. To do without it for good, first shut it down and make sure that it has not taken over. Then remove the file redis-replicated from the directory of each node, and run `coordctl restart` there."
       - alert: CoordfsStoreBypassed
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="store_bypassed"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="store_bypassed"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="store_bypassed"}, "node", "$1", "exported_node", "(.+)"))
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: bytes that belong in Redis take room on the nodes"
           description: "Next step: first solve the other problems of Redis, if any. The bytes leave the nodes when their messages are consumed, and their values are written anew or removed."
       - alert: CoordfsStoreMissing
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="store_missing"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="store_missing"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="store_missing"}, "node", "$1", "exported_node", "(.+)"))
         for: 0s
         labels: {severity: critical}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: a message or value was not found in Redis"
           description: "Next step: give all nodes the same --store. If Redis has lost data, copy the missing keys from its backup, and requeue the dead letters. Do not replace its data by the backup: that loses all newer bytes."
       - alert: CoordfsNoExitStatus
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="no_exit_status"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="no_exit_status"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="no_exit_status"}, "node", "$1", "exported_node", "(.+)"))
         for: 0s
         labels: {severity: critical}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: coordd cannot learn the exit status of a worker that closes its queue before it exits, as `while read ...; done < QUEUE` does: the job of such a worker may count as done although it has failed"
           description: "Next step: use Linux 6.15 or later, or remove the cause that `coordctl status` names. Until then, use `coordctl queue run`, or begin workers with `exec < QUEUE`."
       - alert: CoordfsNoDescendants
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="no_descendants"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="no_descendants"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="no_descendants"}, "node", "$1", "exported_node", "(.+)"))
         for: 0s
         labels: {severity: critical}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: coordd cannot find the processes that have inherited a lock: when the lock is lost, the command of `flock NAME COMMAND` gets no signal"
           description: "Next step: use Linux 5.14 or later. Until then, use `coordctl lock run`."
       - alert: CoordfsUnseenCallers
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="unseen_callers"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="unseen_callers"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="unseen_callers"}, "node", "$1", "exported_node", "(.+)"))
         for: 0s
         labels: {severity: critical}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: coordd cannot see a program in /proc, as when it is in another pid namespace: the job of such a worker counts as done when it is killed, and such a holder gets no signal when its lock is lost"
           description: "Next step: run coordd as root in the pid namespace of the host (--pid=host, hostPID: true), with the /proc of that namespace. Until then, use `coordctl lock run` and `coordctl queue run`."
       - alert: CoordfsNoPageCache
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="no_page_cache"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="no_page_cache"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="no_page_cache"}, "node", "$1", "exported_node", "(.+)"))
         for: 0s
         labels: {severity: info}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: coordd may not trace programs, so values are read without the page cache, which is slower, and shared mappings of them fail"
           description: "Next step: remove the cause that `coordctl status` names, and restart coordd. Or accept this with `-o nokcache`."
       - alert: CoordfsNoInotify
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="no_inotify"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="no_inotify"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="no_inotify"}, "node", "$1", "exported_node", "(.+)"))
         for: 0s
         labels: {severity: info}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: inotify does not report all changes from other machines"
           description: "Next step: remove the cause that `coordctl status` names: run coordd as root, and give programs a read-only bind mount in place of `-o ro`. Or accept this with `-o noinotify`."
       - alert: CoordfsInotifyLate
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="inotify_late"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="inotify_late"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="inotify_late"}, "node", "$1", "exported_node", "(.+)"))
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: inotify events for changes from other machines are late"
           description: "Next step: mend `no_inotify` if the machine has that too. Otherwise change fewer names in cache/, give coordd more processor time, or use `-o noinotify` where nobody watches."
       - alert: CoordfsJournalFull
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="journal_full"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="journal_full"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="journal_full"}, "node", "$1", "exported_node", "(.+)"))
         for: 0s
         labels: {severity: critical}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: /dev/shm has no room for the journal"
           description: "Next step: make room in /dev/shm. If the problem stays, stop coordd and start it."
       - alert: CoordfsNoGuard
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="no_guard"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="no_guard"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="no_guard"}, "node", "$1", "exported_node", "(.+)"))
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: the guard cannot be started: if coordd dies, nobody signals the holders of its locks"
           description: "Next step: raise the limits of coordd for processes and open files."
       - alert: CoordfsCrashing
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="crashing"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="crashing"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="crashing"}, "node", "$1", "exported_node", "(.+)"))
         for: 0s
         labels: {severity: critical}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: coordd is killed or crashes again and again"
           description: "Next step: look for supervisor.restart in its log, and for the OOM killer in `dmesg`. Give coordd more memory if it was killed, and more processor time if it has hung. A backtrace in the log is a bug: report it with the file of `coordctl debug`."
       - alert: CoordfsNoDescriptors
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="no_descriptors"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="no_descriptors"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="no_descriptors"}, "node", "$1", "exported_node", "(.+)"))
         for: 0s
         labels: {severity: critical}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: coordd has too many open files: new connections wait"
           description: "Next step: raise its limit for open files, such as LimitNOFILE=."
       - alert: CoordfsMountMoved
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="mount_moved"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="mount_moved"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="mount_moved"}, "node", "$1", "exported_node", "(.+)"))
         for: 0s
         labels: {severity: critical}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: coordd cannot reach its own mount: programs may not find the tree, and some calls on values fail"
           description: "Next step: put the mount back at its mount point, uncovered, and let coordd start processes. After `umount -l`, stop coordd and start it."
       - alert: CoordfsOptionsChanged
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="options_changed"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="options_changed"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="options_changed"}, "node", "$1", "exported_node", "(.+)"))
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -310,28 +346,32 @@ groups:
           summary: "setting {{ $labels.setting }}: a setting differs between the servers"
           description: "Next step: give all servers the same value of this option, or the same content of its file."
       - alert: CoordfsSecretRefused
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="secret_refused"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="secret_refused"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="secret_refused"}, "node", "$1", "exported_node", "(.+)"))
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: the file with the secret is refused, so the node would not return after a restart"
           description: "Next step: correct the file of --secret-file."
       - alert: CoordfsCredentialsRefused
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="credentials_refused"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="credentials_refused"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="credentials_refused"}, "node", "$1", "exported_node", "(.+)"))
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: the tokens or the certificate of the HTTP API are refused: the former ones stay valid, but coordd would not start again"
           description: "Next step: correct the files of --http-token, --http-cert and --http-key."
       - alert: CoordfsStoreCredentialsRefused
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="store_credentials_refused"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="store_credentials_refused"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="store_credentials_refused"}, "node", "$1", "exported_node", "(.+)"))
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: the password or the certificates for the store are refused: the former ones stay valid, but coordd would not start again"
           description: "Next step: correct the files of --store-password, --store-ca, --store-cert and --store-key."
       - alert: CoordfsCertificateExpires
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="certificate_expires"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="certificate_expires"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="certificate_expires"}, "node", "$1", "exported_node", "(.+)"))
         for: 0s
         labels: {severity: warning}
         annotations:
@@ -345,28 +385,32 @@ groups:
           summary: "token {{ $labels.token }}: expires soon, or has expired"
           description: "Next step: on a server, make a new token with `coordctl token --client --replace --name '{{ $labels.token | reReplaceAll `'` `'\\''` }}'` (--http for an HTTP token), hand it out, and run `coordctl token revoke --old -- '{{ $labels.token | reReplaceAll `'` `'\\''` }}'`."
       - alert: CoordfsShareInFlight
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="share_in_flight"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="share_in_flight"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="share_in_flight"}, "node", "$1", "exported_node", "(.+)"))
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: a caller is near its share of the messages in flight"
           description: "Next step: find its workers with `coordctl queue workers`, and make them acknowledge their messages; or purge the queue, or spread the workers over more nodes."
       - alert: CoordfsShareWaiting
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="share_waiting"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="share_waiting"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="share_waiting"}, "node", "$1", "exported_node", "(.+)"))
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: a caller is near its share of the requests that may wait"
           description: "Next step: end its programs that leave requests open, or spread them over more nodes."
       - alert: CoordfsShareObjects
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="share_objects",token=""}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="share_objects",token=""} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="share_objects",token=""}, "node", "$1", "exported_node", "(.+)"))
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: a token is near its share of the queues, locks or names"
           description: "Next step: remove the queues or values that it no longer needs, or end the programs that keep its locks. If its quota is the limit, replace it by a token with a larger one."
       - alert: CoordfsValueBlocked
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="value_blocked"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="value_blocked"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="value_blocked"}, "node", "$1", "exported_node", "(.+)"))
         for: 0s
         labels: {severity: critical}
         annotations:
@@ -450,7 +494,8 @@ groups:
           summary: "the table of locks is almost full: new locks will be refused"
           description: "Next step: find the programs that keep so many locks with `coordctl lock list`."
       - alert: CoordfsUnknownProblem
-        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="unknown"}, "node", "$1", "exported_node", "(.+)"))
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="unknown"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="unknown"}, "node", "$1", "exported_node", "(.+)"))
         for: 5m
         labels: {severity: warning}
         annotations:

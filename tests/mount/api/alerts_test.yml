@@ -68,11 +68,13 @@ tests:
       - expr: count(ALERTS{alertname="CoordfsNodeDown",alertstate="firing"})
         eval_time: 5m
         exp_samples: [{labels: '{}', value: 3}]
-  # The targets have a label "node". Each problem raises one alert, which names what has the problem.
+  # The targets have a label "node". Each problem raises one alert, which names what has the problem. n2 tells no host names.
   - interval: 1m
     input_series:
-      - {series: 'coordfs_problem{instance="n1",node="k1",problem="member_dead",exported_node="3",node_host="n3"}', values: '1x9'}
-      - {series: 'coordfs_problem{instance="n2",node="k2",problem="member_dead",exported_node="3",node_host="n3"}', values: '1x9'}
+      - {series: 'coordfs_problem{instance="n1",node="k1",problem="member_dead",exported_node="3"}', values: '1x9'}
+      - {series: 'coordfs_problem{instance="n2",node="k2",problem="member_dead",exported_node="3"}', values: '1x9'}
+      - {series: 'coordfs_node_info{instance="n1",node="k1",exported_node="2",node_host="n2"}', values: '1x9'}
+      - {series: 'coordfs_node_info{instance="n1",node="k1",exported_node="3",node_host="n3"}', values: '1x9'}
       - {series: 'coordfs_problem{instance="n1",node="k1",problem="dead_letters",queue="it''s"}', values: '1x9'}
       - {series: 'coordfs_problem{instance="n2",node="k2",problem="dead_letters",queue="it''s"}', values: '1x9'}
       - {series: 'coordfs_problem{instance="n1",node="k1",problem="cron_job",key="once-per-cron.shop/dump"}', values: '1x9'}
@@ -99,19 +101,3 @@ tests:
               summary: "key once-per-cron.shop/dump: the job has failed, or has missed its time"
               description: "Next step: see its runs with `coordctl cron log -- 'shop/dump'`, and start it with `coordctl cron run -- 'shop/dump'`
                 once a machine runs its crontab. If its machines are gone for good, use `coordctl cron forget -- 'shop/dump'`."
-  # Cluster a has its last backup after an hour, and one of its nodes is behind. Cluster b has none, and c a second one.
-  - interval: 5m
-    input_series:
-      - {series: 'coordfs_backup_last_success_timestamp_seconds{job="a",instance="n1"}', values: '0x11 3600x400'}
-      - {series: 'coordfs_backup_last_success_timestamp_seconds{job="a",instance="n2"}', values: '0x411'}
-      - {series: 'coordfs_backup_last_success_timestamp_seconds{job="b",instance="n1"}', values: '0x411'}
-      - {series: 'coordfs_backup_last_success_timestamp_seconds{job="c",instance="n1"}', values: '0x11 3600x287 90000x112'}
-    promql_expr_test:
-      - expr: ALERTS{alertname=~".*Backup.*",alertstate="firing"}
-        eval_time: 25h
-        exp_samples: []
-      - expr: count by (alertname, job) (ALERTS{alertname=~".*Backup.*",alertstate="firing"})
-        eval_time: 28h
-        exp_samples:
-          - {labels: '{alertname="CoordfsBackupOld",job="a"}', value: 1}
-          - {labels: '{alertname="CoordfsNoBackup",job="b"}', value: 1}

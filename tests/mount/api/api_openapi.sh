@@ -285,11 +285,11 @@ the_alerts_are_of_these_metrics() {
 	for name in "${names[@]}"; do
 		grep -q "^# TYPE $name " "$work/metrics" || fail "no metric $name"
 	done
-	cp "$SOURCE/etc/kubernetes/chart/alerts.yml" "$SOURCE/tests/mount/api/alerts_test.yml" "$work"
+	cp "$SOURCE/etc/kubernetes/chart/alerts.yml" "$SOURCE"/tests/mount/api/*alerts_test.yml "$work"
 	cd "$work"
 	need_promtool
 	promtool check rules alerts.yml
-	promtool test rules alerts_test.yml
+	promtool test rules alerts_test.yml backup_alerts_test.yml
 	sed -n '/^rule_files:/,/static_configs:/p' "$SOURCE/docs/guide/monitor.md" >prometheus.yml
 	grep -x '    scheme: https' prometheus.yml
 	promtool check config --syntax-only prometheus.yml

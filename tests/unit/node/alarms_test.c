@@ -109,6 +109,8 @@ static void a_dead_member_keeps_its_host_name(void **state)
 		assert_true(reports(w, id, CORE_REPORT_NODES, "\"host\":\"n\\u00223\""));
 		assert_true(
 			reports(w, id, CORE_REPORT_METRICS, "node=\"3\",node_host=\"n\\\"3\"} 1"));
+		assert_true(reports(w, id, CORE_REPORT_METRICS,
+			"coordfs_problem{problem=\"member_dead\",node=\"3\"} 1"));
 	}
 }
 

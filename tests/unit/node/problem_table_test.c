@@ -66,7 +66,7 @@ static bool is_about_a_node(const struct problem_row *row)
 }
 
 /* If a target has a label "node", Prometheus renames that of the series to "exported_node". */
-static void print_expression(struct wire_buf *b, const struct problem_row *row)
+static void print_series(struct wire_buf *b, const struct problem_row *row, const char *join)
 {
 	const bool is_merged = row->seen != SEEN_DIFFERENTLY, of_node = is_about_a_node(row);
 	/* With a token, these series only repeat token_quota, which has its own rule. */
@@ -77,12 +77,25 @@ static void print_expression(struct wire_buf *b, const struct problem_row *row)
 		wire_buf_print(
 			b, "max without (instance, pod, %s) (", of_node ? "exported_node" : "node");
 	}
-	wire_buf_print(b, "%scoordfs_problem{problem=\"%s\"%s}", of_node ? "label_replace(" : "",
-		row->name, has_alias ? ",token=\"\"" : "");
+	wire_buf_print(b, "%scoordfs_problem{problem=\"%s\"%s}%s", of_node ? "label_replace(" : "",
+		row->name, has_alias ? ",token=\"\"" : "", join);
 	if (of_node) {
 		wire_buf_print(b, ", \"node\", \"$1\", \"exported_node\", \"(.+)\")");
 	}
-	wire_buf_print(b, "%s\n", is_merged ? ")" : "");
+	wire_buf_append(b, ")", is_merged);
+}
+
+/* There is one alert, whether all, some or none of the targets know the host name. */
+static void print_expression(struct wire_buf *b, const struct problem_row *row)
+{
+	if (is_about_a_node(row)) {
+		print_series(b, row,
+			" * ignoring (problem, node_host) group_left (node_host) "
+			"coordfs_node_info");
+		wire_buf_print(b, "\n          or ignoring (node_host) ");
+	}
+	print_series(b, row, "");
+	wire_buf_print(b, "\n");
 }
 
 static const char *operand_filter(const struct problem_row *row)
