@@ -43,8 +43,10 @@ char *advice_for(const struct problem *p)
 
 		ASSERT(space != NULL);
 		is_value = memmem(rest, (size_t)(at - rest), "--name ", strlen("--name ")) != NULL;
-		wire_buf_print(&text, "%.*s %s%s`", (int)(space - rest), rest,
-			name[0] == '-' && !is_value ? "-- " : "", word);
+		wire_buf_print(&text, "%.*s %s", (int)(space - rest), rest,
+			name[0] == '-' && !is_value ? "-- " : "");
+		wire_buf_append(&text, word, strlen(word)); /* too long for wire_buf_print() */
+		wire_buf_print(&text, "`");
 	}
 	wire_buf_append(&text, rest, strlen(rest) + 1);
 	return (char *)text.data;

@@ -129,6 +129,18 @@ static void a_client_that_has_just_gone_keeps_its_host_name(void **state)
 	assert_true(reports(w, 2, CORE_REPORT_METRICS, "node_host=\"worker\""));
 }
 
+static void advice_has_room_for_the_longest_quoted_name(void **state)
+{
+	char name[CORE_NAME_MAX];
+	CLEANUP(freep) char *advice = NULL;
+
+	memset(name, '\1', sizeof name);
+	advice = advice_for(
+		&(struct problem){.what = PROBLEM_LOCK_WAIT, .name = {name, sizeof name}});
+	assert_true(strlen(advice) > sizeof name * strlen("\\001"));
+	assert_non_null(strstr(advice, "\\001'`"));
+}
+
 static void advice_has_each_name_as_its_command_takes_it(void **state)
 {
 	static const struct {
@@ -200,6 +212,7 @@ int main(void)
 		queue_test(counters_begin_at_0_with_each_process),
 		queue_test(a_dead_member_keeps_its_host_name),
 		queue_test(a_client_that_has_just_gone_keeps_its_host_name),
+		cmocka_unit_test(advice_has_room_for_the_longest_quoted_name),
 		cmocka_unit_test(advice_has_each_name_as_its_command_takes_it),
 		queue_test(each_kind_of_lag_shows_in_its_own_field_for_a_while),
 	};
