@@ -131,13 +131,13 @@ static void a_client_that_has_just_gone_keeps_its_host_name(void **state)
 
 static void advice_has_room_for_the_longest_quoted_name(void **state)
 {
-	char name[CORE_NAME_MAX];
+	char name[CORE_NAME_MAX + 1] = "";
 	CLEANUP(freep) char *advice = NULL;
 
-	memset(name, '\1', sizeof name);
+	memset(name, '\1', CORE_NAME_MAX);
 	advice = advice_for(
-		&(struct problem){.what = PROBLEM_LOCK_WAIT, .name = {name, sizeof name}});
-	assert_true(strlen(advice) > sizeof name * strlen("\\001"));
+		&(struct problem){.what = PROBLEM_LOCK_WAIT, .name = {name, CORE_NAME_MAX}});
+	assert_true(strlen(advice) > CORE_NAME_MAX * strlen("\\001"));
 	assert_non_null(strstr(advice, "\\001'`"));
 }
 
