@@ -55,7 +55,8 @@ borrow_this_system() {
 while [[ ${1:?usage: container.sh [--rootfs DIR] [--gvisor] [--OPTION=VALUE]... COMMAND...} == --* ]]; do
 	case $1 in
 	--rootfs) root=$2 && shift ;;
-	--gvisor) runtime=(--runtime=runsc --runtime-flag=network=none) ;;
+	# gVisor takes many threads for each process, and panics at podman's limit of 2,048.
+	--gvisor) runtime=(--runtime=runsc --runtime-flag=network=none) && options+=(--pids-limit=16384) ;;
 	--network=*) network=$1 ;;
 	*) options+=("$1") ;;
 	esac
