@@ -28,6 +28,7 @@ struct listing {
 	struct entry *by_name; /* uthash; owned */
 	struct entry *touched; /* utlist: those whose `version` was set after `reported` */
 	uint64_t hash;
+	bool has_updates;
 	char *cursor; /* owned; NULL: none */
 };
 
@@ -99,10 +100,12 @@ void listing_update(struct listing *l, const cJSON *answer)
 
 	if (!cJSON_IsFalse(cJSON_GetObjectItemCaseSensitive(answer, "reset"))) {
 		remove_below(l, &l->top);
+		l->has_updates = true;
 	}
 	cJSON_ArrayForEach(entry, entries)
 	{
 		put(l, ctl_text(entry, "name"), strtoull(ctl_text(entry, "version"), NULL, 10));
+		l->has_updates = true;
 	}
 	free(l->cursor);
 	l->cursor = xstrdup(ctl_text(answer, "cursor"));
@@ -153,8 +156,14 @@ char *listing_changes(struct listing *l, bool json)
 	return text;
 }
 
+bool listing_has_updates(const struct listing *l)
+{
+	return l->has_updates;
+}
+
 void listing_forget_changes(struct listing *l)
 {
+	l->has_updates = false;
 	for (struct entry *e; (e = l->touched) != NULL;) {
 		l->touched = e->touched_next;
 		e->touched_prev = NULL;

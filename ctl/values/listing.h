@@ -21,6 +21,8 @@ uint64_t listing_version(const struct listing *l);
 /* Returns a line for each name that was made, changed or removed since the changes were last
  * forgotten, in the order of the alphabet; the caller frees the text. */
 char *listing_changes(struct listing *l, bool json);
+/* Whether the node has reported anything since then, even a name that came and went. */
+bool listing_has_updates(const struct listing *l);
 void listing_forget_changes(struct listing *l);
 
 #endif
