@@ -62,6 +62,7 @@ io_sources = files(
   'net/redis/redis.c',
   'net/redis/replicas.c',
   'net/redis/sentinel.c',
+  'net/redis/streams.c',
   'net/redis/tls.c',
   'server/commits.c',
   'server/due.c',

@@ -268,6 +268,7 @@ static void check_machine(struct server *s)
 {
 	struct core *c = node_core(s->node);
 	const char *unsafe = s->redis != NULL ? redis_unsafe_server(s->redis) : NULL;
+	const char *stale = s->redis != NULL ? redis_take_stale_master(s->redis) : NULL;
 	char *alone = s->redis != NULL ? redis_describe_unreplicated(s->redis) : NULL;
 
 	s->checked_ms = uv_now(s->loop);
@@ -282,6 +283,11 @@ static void check_machine(struct server *s)
 		free(alone);
 	} else {
 		core_problem_clear(c, PROBLEM_STORE_UNREPLICATED);
+	}
+	if (stale != NULL) {
+		core_problem_occurred(c, PROBLEM_STORE_MISSING,
+			FORMAT(RAFT_ADDR_MAX + 64,
+				"%s has become the master without the last writes", stale));
 	}
 	if (unsafe != NULL) {
 		core_problem_set(c, PROBLEM_STORE_UNSAFE, unsafe);

@@ -34,6 +34,7 @@ struct redis_op {
 	unsigned hops;      /* how many redirections were followed */
 	char *command;      /* owned: redisFreeCommand() */
 	size_t len;
+	struct redis_position before; /* of an answered put: its master wrote it after this */
 	struct redis_link *link;      /* borrowed: SENT, COPIES */
 	struct redis_op *prev, *next; /* redis->ops[state] */
 	UT_hash_handle hh;            /* redis->puts by key.thing, redis->gets by request */
@@ -67,6 +68,7 @@ struct redis {
 	struct redis_op *ops[REDIS_OP_STATES_]; /* utlists, by state; owned */
 	struct redis_op *puts;                  /* uthash */
 	struct redis_op *gets;                  /* uthash */
+	struct redis_stream *streams;           /* uthash; owned */
 	size_t n_drops;
 	uint64_t last_copy;
 	uint64_t well_ms;    /* when all masters were last seen to serve */
@@ -130,5 +132,10 @@ void redis_sentinels_tick(struct redis *r);
  * not are asked at once, and their answers call redis_start_waiting(). */
 bool redis_sentinels_confirm(struct redis *r, uint64_t since_ms);
 void redis_start_waiting(struct redis *r);
+
+/* --- redis/streams.c -------------------------------------------------------------------------- */
+
+void redis_streams_note_put(struct redis *r, const struct redis_position *before);
+void redis_streams_fini(struct redis *r);
 
 #endif

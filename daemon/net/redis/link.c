@@ -380,6 +380,29 @@ static void on_server(void *arg, const redisReply *reply)
 		reply != NULL ? redis_info_field(reply, "run_id") : "");
 }
 
+static struct redis_stream_id stream_in(const redisReply *info, const char *field)
+{
+	struct redis_stream_id id = {0};
+
+	(void)snprintf(id.text, sizeof id.text, "%.40s", redis_info_field(info, field));
+	return id;
+}
+
+static void on_replication(void *arg, const redisReply *reply)
+{
+	struct redis_link *l = arg;
+
+	if (reply == NULL || strncmp(redis_info_field(reply, "role"), "master", 6) != 0) {
+		l->stream = l->promoted_at.stream = (struct redis_stream_id){0};
+		return;
+	}
+	l->stream = stream_in(reply, "master_replid");
+	l->promoted_at.stream = stream_in(reply, "master_replid2");
+	/* Redis names the first byte that the replica has not got. */
+	l->promoted_at.offset =
+		strtoull(redis_info_field(reply, "second_repl_offset"), NULL, 10) - 1;
+}
+
 void redis_link_set_alone(struct redis_link *l)
 {
 	if (l->paired && l->alone_ms == 0) {
@@ -475,6 +498,7 @@ void redis_link_check(struct redis_link *l)
 	if (!l->shows_settings) {
 		redis_link_askf(l, on_persistence, l, "INFO persistence");
 	}
+	redis_link_askf(l, on_replication, l, "INFO replication");
 	redis_link_ask_role(l);
 }
 

@@ -68,6 +68,16 @@ enum link_step {
 	LINK_BREAKS, /* handles are being closed */
 };
 
+struct redis_stream_id {
+	char text[41]; /* padded with zeros; "": unknown */
+};
+
+/* A place in the stream of writes that a master sends to its replicas. */
+struct redis_position {
+	struct redis_stream_id stream;
+	uint64_t offset;
+};
+
 struct redis_question {
 	redis_reply_fn *fn;
 	void *arg;
@@ -91,6 +101,8 @@ struct redis_link {
 	 * replicas before it is acknowledged. */
 	bool paired;
 	struct redis_replicas replicas;
+	struct redis_stream_id stream;     /* that it writes as a master */
+	struct redis_position promoted_at; /* how far it has followed its former master */
 	uint64_t alone_ms;    /* uv_now(): since when its replicas cannot confirm; 0: they can */
 	uint64_t lacks_bytes; /* it is full until it has so much room; 0: it is not full */
 	/* uv_now(), for each kind of request: the server has refused the last one, and gets the

@@ -106,6 +106,9 @@ static void put_ends(struct redis_op *op, enum status st)
 	const struct stored_thing thing = op->key.thing;
 	struct redis *r = op->redis;
 
+	if (st == ST_OK) {
+		redis_streams_note_put(r, &op->before);
+	}
 	op_free(op);
 	r->events.put(r->events.ctx, &thing, st);
 }
@@ -436,6 +439,8 @@ static void on_reply(void *arg, const redisReply *reply)
 
 	if (reply != NULL && reply->type != REDIS_REPLY_ERROR) {
 		op->link->next_ms[op->kind] = 0;
+		op->before =
+			(struct redis_position){op->link->stream, op->link->replicas.master_offset};
 	}
 	if (op->forgotten) {
 		op_free(op);
@@ -737,6 +742,7 @@ static void on_closed(void *arg)
 		return;
 	}
 	redis_trust_unref(r->trust);
+	redis_streams_fini(r);
 	free(r->map.by_slot);
 	free(r);
 	closed(ctx);

@@ -69,6 +69,9 @@ enum store_state redis_state(const struct redis *r);
 char *redis_describe_unreplicated(const struct redis *r);
 /* The address of a server that would lose acknowledged data in a crash, borrowed. NULL: none. */
 const char *redis_unsafe_server(const struct redis *r);
+/* The address of a master that has taken over without acknowledged puts, borrowed. Each such
+ * failover is returned once. NULL: none. */
+const char *redis_take_stale_master(struct redis *r);
 /* See redis_trust_end(). */
 uint64_t redis_certificate_end(const struct redis *r);
 

@@ -65,6 +65,7 @@ no_job_is_lost() { # MASTER
 	wait_until 60 takes_jobs "$1"
 	ctl queue set jobs --max-deliveries 1
 	diff <(sort pushed) <(sort "$(queue 1 jobs@drain)")
+	does_not_report 1 store_missing
 }
 
 sentinel() { redis-cli -e -p $((base + 1)) sentinel "$@"; }
@@ -141,8 +142,26 @@ dead_replicas_do_not_keep_the_bytes_out_of_redis() {
 	wait_until 10 bypassed_is = 0
 }
 
+has_no_replica() { redis "$1" info replication | grep ^connected_slaves:0 >/dev/null; } # SERVER
+
+# The replica comes and goes while the node is down. No program reads the lost job.
+a_failover_that_loses_a_job_is_reported() {
+	begin_anew
+	serve 1 "bind 127.0.0.1 $ADDRESS"
+	add_replica 2
+	wait_until 20 role_has 2 connected
+	redis 2 replicaof no one
+	wait_until 20 has_no_replica 1
+	node_up "redis://$ADDRESS:$base"
+	wait_until 20 takes_jobs 1
+	drop redis1
+	redis 2 config set bind "127.0.0.2 $ADDRESS"
+	appears 1 store_missing "store: on node 1, .*: $ADDRESS:$base has become the master without the last writes"
+}
+
 run_cases \
 	with_sentinels \
 	in_a_redis_cluster \
 	behind_one_address \
+	a_failover_that_loses_a_job_is_reported \
 	dead_replicas_do_not_keep_the_bytes_out_of_redis
