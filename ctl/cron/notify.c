@@ -379,7 +379,11 @@ bool cron_notify_of_unattended(const struct cron_service *v, struct client *c, c
 	struct cron_state s;
 
 	cron_need_answer(cron_update(c, &(struct cron_edit){name}, note_overdue, &s));
-	return cron_notify_now(v, c, &job);
+	if (!cron_is_active(&s) && s.last.result == CRON_RUNNING) {
+		/* No turn would find this run lost. If it goes on, the next round checks again. */
+		(void)cron_await_run(v, c, &job, s.last.token, 0, &s);
+	}
+	return !cron_has_news(&s) || cron_notify_now(v, c, &job);
 }
 
 bool cron_notify_of_obstacle(const struct cron_service *v, const char *obstacle)

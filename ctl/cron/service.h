@@ -89,6 +89,10 @@ void cron_sign_off(const struct cron_service *v);
 /* --- turn.c ---------------------------------------------------------------------------- */
 
 _Noreturn void cron_turn(const struct cron_service *v, const struct cron_job *job);
+/* Wait until the run with this token has ended, or record that it is lost. false: others have kept
+ * its lock, and `ret_state` is unchanged. */
+bool cron_await_run(const struct cron_service *v, struct client *c, const struct cron_job *job,
+	uint64_t token, uint64_t wait_ms, struct cron_state *ret_state);
 
 /* --- command.c ------------------------------------------------------------------------- */
 

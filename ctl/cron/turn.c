@@ -281,37 +281,51 @@ static bool take_lock(struct turn *t)
 
 /* --- the run of another job ------------------------------------------------------------ */
 
+struct awaited_run {
+	struct client *client;      /* borrowed */
+	const struct cron_job *job; /* borrowed */
+	uint64_t token;
+};
+
 static bool end_lost_run(void *arg, struct cron_state *s)
 {
-	const struct turn *t = arg;
+	const struct awaited_run *r = arg;
 
-	if (s->last.result != CRON_RUNNING || s->last.token != t->state.awaited_token) {
+	if (s->last.result != CRON_RUNNING || s->last.token != r->token) {
 		return false;
 	}
-	cron_end(s, &t->command.job->is, CRON_LOST, cron_now());
-	history_add_run(t->client, t->state.awaited, &s->last, "", 0);
+	cron_end(s, &r->job->is, CRON_LOST, cron_now());
+	history_add_run(r->client, r->job->is.name, &s->last, "", 0);
 	return true;
 }
 
-/* Wait until the awaited run has ended or is lost. false: others have kept its lock. */
-static bool await_run(struct turn *t)
+bool cron_await_run(const struct cron_service *v, struct client *c, const struct cron_job *job,
+	uint64_t token, uint64_t wait_ms, struct cron_state *ret_state)
 {
-	struct cron_job other = *t->command.job;
-	struct cron_command m = {.service = t->command.service, .job = &other};
+	struct cron_command m = {.service = v, .job = job};
+	struct awaited_run r = {c, job, token};
+	struct cron_edit edit = {job->is.name, .arg = &r};
 	enum cron_stored stored;
-	struct cron_state s;
 
-	memcpy(other.is.name, t->state.awaited, sizeof other.is.name);
-	if (!cron_command_lock(&m, t->client, "", wait_ms_of(t))) {
+	if (!cron_command_lock(&m, c, "", wait_ms)) {
 		return false;
 	}
-	stored = cron_update(
-		t->client, &(struct cron_edit){other.is.name, .arg = t}, end_lost_run, &s);
-	cron_command_cancel(&m, t->client);
+	stored = cron_update(c, &edit, end_lost_run, ret_state);
+	cron_command_cancel(&m, c);
 	if (stored > CRON_MISSING) {
 		ctl_end(CTL_FAILED);
 	}
 	return true;
+}
+
+static bool await_run(struct turn *t)
+{
+	struct cron_job other = *t->command.job;
+	struct cron_state s;
+
+	memcpy(other.is.name, t->state.awaited, sizeof other.is.name);
+	return cron_await_run(
+		t->command.service, t->client, &other, t->state.awaited_token, wait_ms_of(t), &s);
 }
 
 /* --- the check ------------------------------------------------------------------------- */

@@ -117,13 +117,13 @@ static void warn_of_gone(const struct planner *p, const struct cron_line *line)
 	const struct cron_state *s = planner_gone_record(p, line->name);
 	const bool has_pause = s->paused && cron_has_traits(line) && line->followed == 0;
 
-	if (s->moved || cron_is_active(s)) {
+	if (cron_is_active(s)) {
 		return;
 	}
-	if (cron_has_news(s)) {
+	if (cron_has_news(s) || s->last.result == CRON_RUNNING) {
 		(void)cJSON_AddNullToObject(p->step->unattended, line->name);
 	}
-	if (p->view->now - s->from < DROPPED_S &&
+	if (!s->moved && p->view->now - s->from < DROPPED_S &&
 		(has_pause || (s->skipped.first != 0 && s->missed >= s->skipped.first))) {
 		WARN(p, CRON_WARN_DROPPED, "the job %s was %s when its line went", line->name,
 			has_pause ? "paused" : "due");

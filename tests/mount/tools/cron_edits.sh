@@ -66,6 +66,37 @@ a_failure_is_told_by_a_machine_that_is_outdated_meanwhile() {
 	wait_until 10 grep -x 'shop/save failed' told
 }
 
+remove_line_during_run() {
+	begin
+	write a CRONTAB_NAME=shop "$NOTIFY" '# name: save' "$NEVER $UNTIL_GO"
+	write b CRONTAB_NAME=shop "$NOTIFY"
+	serve 1 a
+	start shop/save
+	wait_until 10 test -e began
+	serve 2 b
+	wait_until 10 is_unknown shop/save
+}
+
+a_stopped_run_without_a_line_is_told() {
+	remove_line_during_run
+	stop 1
+	wait_until 70 grep 'on n1: stopped' news
+	lines_are told "shop/save failed"
+}
+
+a_lost_run_without_a_line_is_told() {
+	local pids
+	remove_line_during_run
+	mapfile -t pids < <(pgrep -f "$cluster/node1/http.sock cron ")
+	kill -STOP "${pids[@]}" || true # a short-lived child may have ended
+	kill -KILL "${pids[@]}" || true
+	touch go
+	ctl lock break cron.shop.save || true # its lease may have ended
+	touch b                               # brings the next round forward
+	wait_until 70 grep 'on n1: lost' news
+	lines_are told "shop/save failed"
+}
+
 a_job_returns_with_its_line() {
 	begin
 	write crontab CRONTAB_NAME=shop "$NOTIFY" '# name: send' "$NEVER true"
@@ -179,5 +210,5 @@ times_that_a_later_run_makes_up_for_are_skipped() {
 cluster_up 3 --http-token "$work/tokens"
 run_cases new_lines_wait_for_the_run_of_a_similar_one a_job_is_renamed_twice_during_a_run_that_is_lost \
 	a_failure_is_told_by_a_machine_that_is_outdated_meanwhile a_job_returns_with_its_line the_others_go_on_when_a_canary_leaves \
-	the_others_go_on_while_a_canary_finishes_its_run \
+	the_others_go_on_while_a_canary_finishes_its_run a_stopped_run_without_a_line_is_told a_lost_run_without_a_line_is_told \
 	a_name_that_is_refused_is_told_and_can_be_taken_back a_wrong_file_is_told times_that_a_later_run_makes_up_for_are_skipped

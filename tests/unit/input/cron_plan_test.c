@@ -144,6 +144,21 @@ static void a_pause_that_passes_to_another_name_and_command_is_notified(void **s
 	assert_int_equal(w.machines[0].warnings, 0);
 }
 
+static void a_run_without_a_line_is_watched_until_it_ends(void **state)
+{
+	char first[CRON_KEY_BYTES];
+
+	deploy(0, A X(0));
+	(void)snprintf(first, sizeof first, "%s", job(0));
+	world_begin_run(&w, first);
+	deploy(0, "# name: b\n" X(0));
+	deploy(0, "");
+	assert_int_equal(w.machines[0].n_unattended, 1);
+	world_end_run(&w, first, CRON_DONE);
+	pass(1);
+	assert_int_equal(w.machines[0].n_unattended, 0);
+}
+
 static void a_new_line_waits_for_each_similar_run(void **state)
 {
 	deploy(0, X(0) X(1));
@@ -157,7 +172,8 @@ static void a_new_line_waits_for_each_similar_run(void **state)
 		assert_int_not_equal(s.awaited_token, 0);
 		world_end_run(&w, s.awaited, CRON_FAILED);
 		pass(1);
-		assert_int_equal(w.machines[0].n_unattended, i + 1);
+		assert_int_not_equal(world_record(&w, s.awaited).failure_to_notify, 0);
+		assert_int_equal(w.machines[0].n_unattended, 2);
 	}
 	assert_int_equal(record(0).awaited_token, 0);
 	assert_int_equal(record(0).health, CRON_WELL);
@@ -292,6 +308,7 @@ int main(void)
 		BOTH(a_job_is_kept_for_a_week),
 		BOTH(a_pause_passes_to_similar_lines_once),
 		BOTH(a_pause_that_passes_to_another_name_and_command_is_notified),
+		BOTH(a_run_without_a_line_is_watched_until_it_ends),
 		BOTH(a_new_line_waits_for_each_similar_run),
 		BOTH(a_due_time_is_taken_over_or_reported),
 		BOTH(a_version_goes_with_its_last_machine_but_not_in_a_restart),
