@@ -53,6 +53,7 @@ void cron_sign_off(const struct cron_service *v)
 	if (cron_peek(c, v->copy, CRON_COPY, &post) == CRON_STORED) {
 		post_copy(&copy, c, false);
 		(void)cron_announce(c, v->copy); /* otherwise their next round finds the post */
+		cron_mark(c, v->copy, CRON_MARK_OUTDATED, "");
 	}
 }
 

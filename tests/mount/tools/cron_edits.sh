@@ -79,9 +79,11 @@ remove_line_during_run() {
 
 a_stopped_run_without_a_line_is_told() {
 	remove_line_during_run
+	appears 2 cron_schedule 'crontab shop on n1: this copy is not the current'
 	stop 1
 	wait_until 70 grep 'on n1: stopped' news
 	lines_are told "shop/save failed"
+	goes 2 cron_schedule
 }
 
 a_lost_run_without_a_line_is_told() {
