@@ -195,7 +195,8 @@ static void add_job(cJSON *next, const struct cron_version *v, const struct cron
 	if (old != NULL && strcmp(old->name, name) != 0) {
 		(void)cJSON_AddStringToObject(cron_item(next, "predecessors"), name, old->name);
 	}
-	if (old != NULL && job->is_named && old->traits[CRON_COMMAND] != job->hash &&
+	if (old != NULL && job->is_named &&
+		(old->traits[CRON_COMMAND] != job->hash || old->left != 0) &&
 		strcmp(cron_short_name(old->name), cron_short_name(name)) != 0) {
 		(void)cJSON_AddTrueToObject(cron_item(next, "guessed"), name);
 	}

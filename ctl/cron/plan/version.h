@@ -11,7 +11,7 @@
  * These say what remains to be done to the records, and are removed when that is done:
  *
  *   predecessors  for each renamed job, its former name
- *   guessed       those of them whose line has both another `# name:` and another command
+ *   guessed       those of them whose line has another `# name:`, and another command or had gone
  *   added         the jobs that are new (true), or have returned (false)
  *   reverted      the job that is to notify of a return to an older version
  *

@@ -144,6 +144,16 @@ static void a_pause_that_passes_to_another_name_and_command_is_notified(void **s
 	assert_int_equal(w.machines[0].warnings, 0);
 }
 
+static void a_kept_pause_that_passes_to_another_name_is_notified(void **state)
+{
+	deploy_used("DB=old\n" A X(0));
+	deploy(0, "");
+	deploy(0, "DB=new\n# name: b\n@daily x 0\n");
+	assert_true(record(0).paused);
+	assert_int_equal(record(0).notices, CRON_NOTICE_HELD);
+	assert_int_equal(w.machines[0].warnings, 1 << CRON_WARN_HELD);
+}
+
 static void a_run_without_a_line_is_watched_until_it_ends(void **state)
 {
 	char first[CRON_KEY_BYTES];
@@ -308,6 +318,7 @@ int main(void)
 		BOTH(a_job_is_kept_for_a_week),
 		BOTH(a_pause_passes_to_similar_lines_once),
 		BOTH(a_pause_that_passes_to_another_name_and_command_is_notified),
+		BOTH(a_kept_pause_that_passes_to_another_name_is_notified),
 		BOTH(a_run_without_a_line_is_watched_until_it_ends),
 		BOTH(a_new_line_waits_for_each_similar_run),
 		BOTH(a_due_time_is_taken_over_or_reported),
