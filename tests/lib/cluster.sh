@@ -412,8 +412,9 @@ is_gone() { ! grep -q '^State:.[^ZX]' "/proc/${1:?no pid}"/task/*/status 2>/dev/
 # --- running ------------------------------------------------------------------------------------
 
 case_cleanup() {
-	local pid
+	local - pid
 
+	set +x # with many jobs, this trace would push the failure out of the report
 	for pid in $(jobs -p); do
 		kill -KILL "$pid" 2>/dev/null || true # it may have ended
 	done

@@ -4,7 +4,7 @@
 #   COORDFS_RESTARTS  restarts under load (default 3, which is the least)
 #   COORDFS_OTHER     build directory of another commit: nodes change from this build to that one, and back
 #   COORDFS_OLDER     build directory of an older release: only tests the upgrade from that one; see upgrade.sh
-#   COORDFS_LEASED    1: that upgrade also has leases and cron jobs
+#   COORDFS_LEASED    1: that upgrade also has leases, token files and cron jobs
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
@@ -14,7 +14,12 @@
 # The installed program, which a case replaces.
 cp "${COORDFS_OLDER:-$BUILD}"/{coordd,coordctl} "$work/"
 export COORDFS_COORDD=$work/coordd
-cluster_up 3 --ttl $((5 * SLOW))s
+if [ -n "${COORDFS_LEASED:-}" ]; then
+	# shellcheck source=tests/mount/cluster/upgrade/tokens.sh
+	. "$SOURCE/tests/mount/cluster/upgrade/tokens.sh"
+	write_token_files
+fi
+cluster_up 3 --ttl $((5 * SLOW))s ${COORDFS_LEASED:+--http-token "$work/http-tokens"}
 
 ctl() { "$work/coordctl" --socket "$cluster/node$1/http.sock" "${@:2}"; } # NODE ARGUMENT...
 
@@ -425,12 +430,32 @@ leases_and_cron_jobs_lose_no_lock_job_or_run() {
 	. "$SOURCE/tests/mount/cluster/upgrade/leased.sh"
 	mc up --clients 2
 	begin_leases_and_cron 1 2 3 c1 c2
+	begin_token_holders 1 2 3
 	under_load upgrade_in_turn 1 2 3 c1 c2
+	token_holds_all 1 2 3
+	token_moves_into_the_cluster 1 2 3
+	token_holds_all 1 2 3
 	leases_have_stayed 1 2 3 c1 c2
+	token_holders_end_well 1 2 3
+	each_command_has_run_once
 	cron_is_upgraded 1 2 3 c1 c2
 }
 
-if [ -n "${COORDFS_LEASED:-}" ]; then
+nothing_is_lost_with_redis_and_a_named_crontab() {
+	# shellcheck source=tests/lib/redis.sh
+	. "$SOURCE/tests/lib/redis.sh"
+	# shellcheck source=tests/mount/cluster/upgrade/bulk.sh
+	. "$SOURCE/tests/mount/cluster/upgrade/bulk.sh"
+	mc up --clients 2
+	begin_bulk 1 2 3 c1 c2
+	crontab_name=shop leases_and_cron_jobs_lose_no_lock_job_or_run
+	bulk_outlasts_a_restart 1 2 3 c1 c2
+}
+
+if [ -n "${COORDFS_LEASED:-}" ] && [ -n "${COORDFS_STORE:-}" ]; then
+	run_cases nothing_is_lost_with_redis_and_a_named_crontab
+	exit
+elif [ -n "${COORDFS_LEASED:-}" ]; then
 	run_cases leases_and_cron_jobs_lose_no_lock_job_or_run
 	exit
 elif [ -n "${COORDFS_OLDER:-}" ]; then

@@ -1,4 +1,10 @@
 #!/usr/bin/env bash
-# upgrade_leased.sh - the upgrade under load of upgrade.sh, with leases and cron jobs, loses no lock, job or run.
+# upgrade_leased.sh - the upgrade under load of upgrade.sh, with leases, token files and cron jobs, loses no lock, job or run.
+#
+# The second round has Redis, and its crontab has a name.
 
-COORDFS_LEASED=1 exec "$(dirname "$0")/upgrade.sh" cluster/restart_mounted
+set -euo pipefail
+
+for store in "" redis; do
+	COORDFS_LEASED=1 COORDFS_STORE=$store "$(dirname "$0")/upgrade.sh" cluster/restart_mounted
+done

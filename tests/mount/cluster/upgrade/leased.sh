@@ -2,9 +2,12 @@
 # leased.sh - the leases and cron jobs that restart_mounted.sh adds to its load for an upgrade.
 #
 # Its programs are the installed coordctl, so they stay those of the old release until they are restarted.
+# Set crontab_name first to give the crontab a name.
 # shellcheck disable=SC2016,SC2154 # variables of the jobs, and of cluster.sh
 
 LEASE_S=$((5 * SLOW))
+tick_lock=cron-tick
+[ -z "${crontab_name:-}" ] || tick_lock=cron.$crontab_name.tick
 
 # in_background WHO MACHINE ARGUMENT...
 in_background() {
@@ -27,6 +30,7 @@ begin_leases_and_cron() { # MACHINE...
 		flock -s gate echo "$1" >>ended
 	SCRIPT
 	cat >"$work/crontab" <<-CRONTAB
+		${crontab_name:+CRONTAB_NAME=$crontab_name}
 		HOME=$PWD
 		CRON_NOTIFY=cat >>told
 		# name: tick
@@ -81,12 +85,13 @@ leases_have_stayed() { # MACHINE...
 		ctl 1 queue wait -w $((10 * SLOW)) "leased$i"
 	done
 	wait_until 20 long_job_is_done
-	expect_equal "$(sort begun)" "$(sort -u ended)" "commands that have run once, to their end"
 }
 
-# As the manual says, a service of the old release is stopped while it runs no job: the test has the job's lock meanwhile.
+each_command_has_run_once() { expect_equal "$(sort begun)" "$(sort -u ended)" "commands that have run once, to their end"; }
+
+# A service without --grace is stopped while it runs no job: the test has the job's lock meanwhile.
 restart_cron() { # MACHINE
-	hold no-tick 1 cron-tick
+	hold no-tick 1 "$tick_lock"
 	stop_cron "$1"
 	drop no-tick
 	start_cron "$1"
@@ -99,7 +104,7 @@ cron_is_upgraded() { # MACHINE...
 	for i; do
 		restart_cron "$i"
 	done
-	hold no-tick 1 cron-tick
+	hold no-tick 1 "$tick_lock"
 	for i; do
 		stop_cron "$i"
 	done
