@@ -42,6 +42,9 @@ static const char *why_member_is_unready(const struct node *n)
 			return "a voter reaches another one only through a third node: see "
 			       "'coordctl status'";
 		}
+		if (s->voter && reach_state(n, s) != MEMBER_LIVE) {
+			return "a voter is not live: see 'coordctl members'";
+		}
 		voters += s->voter;
 	}
 	if (!self->voter && !self->demoted && voters < n->o.voters_wanted) {

@@ -53,6 +53,8 @@ each_node_comes_back_with_what_was_committed() {
 	done
 }
 
+can_spare_no_voter() { curl -s --unix-socket "$(socket_of "$1")" http://localhost/readyz | grep 'a voter is not live'; } # NODE
+
 # A store to a mapped file waits while its file system is frozen. A lock that is delegated needs no write to the log.
 a_frozen_disk_does_not_block_the_node() {
 	local job
@@ -64,10 +66,12 @@ a_frozen_disk_does_not_block_the_node() {
 	job=$!
 	comes_true $((3000 * SLOW)) test -e "$work/answered" || job=""
 	comes_true $((20000 * SLOW)) reports 2 catching_up 'node 1: is catching up' || job=""
+	comes_true $((3000 * SLOW)) can_spare_no_voter 2 || job=""
 	fsfreeze -u "$cluster/node1"
-	[ -n "$job" ] || fail "the node has waited for its disk, or is not reported"
+	[ -n "$job" ] || fail "the node has waited for its disk, or the status or /readyz does not report it"
 	wait "$job"
 	goes 2 catching_up
+	wait_until 20 report_on "$cluster/node2" readyz
 }
 
 mc2() { "$SOURCE/mount-cluster.sh" "$1" --dir "$work/btrfs" "${@:2}"; }
