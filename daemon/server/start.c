@@ -223,7 +223,9 @@ static int make_identity(const struct server_options *o, const char *secret, str
 	}
 	if (o->join == NULL && (o->peers == NULL || o->id == 0)) {
 		return fail_with(-EINVAL, err, err_size,
-			"%s is new: give --id and --peers to start a cluster, or --join", o->dir);
+			"%s has no node: is a disk missing? For a new node, run 'coordctl init' "
+			"or 'coordctl join', or give --id and --peers, or --join",
+			o->dir);
 	}
 	rc = start_draw(i->uuid, sizeof i->uuid);
 	if (rc < 0) {
