@@ -48,7 +48,7 @@ static const struct phrase phrases[] = {
 	{"use its target, or read it with 'follow'", "use its target"},
 	{", which is the limit over HTTP", ""},
 	{"Authorization: Bearer TOKEN is missing or wrong",
-		"the HTTP token is missing or wrong: name its file with --token-file"},
+		"the HTTP token is missing, wrong or revoked: give a valid one with --token-file"},
 	{"there is no such path: /openapi.json has them all",
 		"the node does not know this request: upgrade it, or check the path in --url"},
 };
