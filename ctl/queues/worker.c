@@ -200,13 +200,27 @@ static bool acknowledge(struct worker *w, struct client *c)
 	}
 }
 
+/* No lease reaches beyond the expiry of its token, so a job is ended shortly before that time,
+ * through no fault of its own. */
+static bool token_expires(const struct worker *w, struct client *c)
+{
+	CLEANUP(answer_fini) struct answer a = {0};
+
+	if (w->message.lease_id[0] == '\0') {
+		return false;
+	}
+	a = CALL(c, "/lock/renew", body_with("lease_id", w->message.lease_id),
+		.deadline_ms = call_in(HOLD_RENEW_MAX_MS), .no_pause = true);
+	return cJSON_HasObjectItem(a.json, "expires_in");
+}
+
 /* run_hold.settle */
 static bool settle(void *arg, struct client *c, const struct run_end *end)
 {
 	struct worker *w = arg;
 	const enum verdict verdict = judge(w, end);
 
-	if (verdict >= VERDICT_RETURNED) {
+	if (verdict >= VERDICT_RETURNED || (verdict == VERDICT_LOST && token_expires(w, c))) {
 		w->told = message_return(c, &w->message);
 		return true;
 	}

@@ -111,6 +111,14 @@ expired_tokens_displace_no_valid_one_and_can_be_replaced_in_turn() {
 	ctl --json token list | jq -e '[.http_tokens[] | select(.name == "second") | .role] == ["read"]'
 }
 
+a_job_does_not_fail_because_its_token_expires() {
+	ctl queue push expiring job
+	ctl token --http --name expiring --ttl 3 >"$work/expiring"
+	expect_status 125 "$BUILD/coordctl" --url "http://127.0.0.1:$((port + 16))" --token-file "$work/expiring" \
+		queue run --ttl $((10 * SLOW)) expiring -- sleep 600
+	expect_equal 1 "$(ctl queue run --once expiring printenv COORDFS_DELIVERIES)" "deliveries"
+}
+
 a_narrower_token_renews_all_until_the_old_one_is_revoked() {
 	local old new holder name
 
@@ -233,6 +241,7 @@ run_cases \
 	the_list_and_the_status_have_both_kinds \
 	a_replacement_warns_if_it_drops_the_expiry \
 	expired_tokens_displace_no_valid_one_and_can_be_replaced_in_turn \
+	a_job_does_not_fail_because_its_token_expires \
 	a_narrower_token_renews_all_until_the_old_one_is_revoked \
 	wrong_tokens_share_at_most_ten_checks_a_second \
 	with_the_option_the_port_takes_only_tokens \
