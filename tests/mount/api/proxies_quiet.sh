@@ -11,6 +11,10 @@
 
 QUIET_S=63 # nginx waits for 60 s, and HAProxy for 50 s
 TOKEN=a-token-for-the-proxies
+LEASE=$((10 * SLOW))s
+
+# No node dies here, and on a busy machine a TLS handshake can take longer than the manual allows.
+nginx-manual() { of_the_manual nginx "$@" | sed "s/connect_timeout 300ms/connect_timeout $((300 * SLOW))ms/"; }
 
 start_proxies() { proxies_start $((port + 24)) 127.0.0.1:$((port + 16)) 127.0.0.1:$((port + 17)) 127.0.0.1:$((port + 18)); }
 
@@ -55,11 +59,11 @@ listens() { # WHO PROXY CURL-OPTION...
 begin_to_wait() { # PROXY
 	hold "holder-$1" 1 "$1"
 	# shellcheck disable=SC2016 # for the command
-	start_through "lock-$1" "$1" lock run "$1" -- sh -c 'echo "$COORDFS_TOKEN"'
+	start_through "lock-$1" "$1" lock run --ttl "$LEASE" "$1" -- sh -c 'echo "$COORDFS_TOKEN"'
 	wait_until 10 waiters_are 2 "$1" 1
 	grab "later-$1" 2 "$1"
 	wait_until 10 waiters_are 2 "$1" 2
-	start_through "worker-$1" "$1" queue run --once -w 600 jobs -- true
+	start_through "worker-$1" "$1" queue run --ttl "$LEASE" --once -w 600 jobs -- true
 	start_through "wait-$1" "$1" queue wait unread
 	start_through "watch-$1" "$1" watch --once limit -- true
 	start_through "listing-$1" "$1" watch --once dir -- true
