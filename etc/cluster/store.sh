@@ -21,7 +21,7 @@ store_pid() {
 	local pid=""
 
 	{ read -r pid <"$dir/redis/pid"; } 2>/dev/null || return 1
-	is_number "$pid" && tr '\0' '\n' <"/proc/$pid/cmdline" 2>/dev/null | grep -qxF "$dir/redis" || return 1
+	is_number "$pid" && tr '\0' '\n' 2>/dev/null <"/proc/$pid/cmdline" | grep -qxF "$dir/redis" || return 1
 	say "$pid"
 }
 
