@@ -397,6 +397,10 @@ static void on_replication(void *arg, const redisReply *reply)
 		return;
 	}
 	l->stream = stream_in(reply, "master_replid");
+	if (redis_info_field(reply, "repl_backlog_active")[0] == '0') {
+		/* The offset may stand still, and the first replica begins a new stream. */
+		l->stream = (struct redis_stream_id){0};
+	}
 	l->promoted_at.stream = stream_in(reply, "master_replid2");
 	/* Redis names the first byte that the replica has not got. */
 	l->promoted_at.offset =

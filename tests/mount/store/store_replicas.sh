@@ -159,9 +159,23 @@ a_failover_that_loses_a_job_is_reported() {
 	appears 1 store_missing "store: on node 1, .*: $ADDRESS:$base has become the master without the last writes"
 }
 
+# Without a replica, the offset of Redis 7.0 stands still. store_unsafe shows that the node has checked the server again.
+a_demotion_that_is_taken_back_is_no_loss() {
+	begin_anew
+	serve 1
+	node_up "redis://127.0.0.1:$base"
+	wait_until 20 takes_jobs 1
+	redis 1 replicaof 127.0.0.2 "$base"
+	redis 1 replicaof no one
+	redis 1 config set appendfsync everysec
+	appears 1 store_unsafe "store: .*"
+	no_job_is_lost 1
+}
+
 run_cases \
 	with_sentinels \
 	in_a_redis_cluster \
 	behind_one_address \
 	a_failover_that_loses_a_job_is_reported \
+	a_demotion_that_is_taken_back_is_no_loss \
 	dead_replicas_do_not_keep_the_bytes_out_of_redis
