@@ -28,7 +28,6 @@ struct listing {
 	struct entry *by_name; /* uthash; owned */
 	struct entry *touched; /* utlist: those whose `version` was set after `reported` */
 	uint64_t hash;
-	bool has_updates;
 	char *cursor; /* owned; NULL: none */
 };
 
@@ -76,7 +75,7 @@ static void put(struct listing *l, const char *name, uint64_t version)
 	struct entry *dir = slash != NULL ? find(l, name, (size_t)(slash - name)) : NULL;
 	struct entry *e = find(l, name, strlen(name));
 
-	if (version == (e != NULL ? e->version : 0)) {
+	if (e != NULL && version == e->version) {
 		return;
 	}
 	if (e == NULL) {
@@ -100,12 +99,10 @@ void listing_update(struct listing *l, const cJSON *answer)
 
 	if (!cJSON_IsFalse(cJSON_GetObjectItemCaseSensitive(answer, "reset"))) {
 		remove_below(l, &l->top);
-		l->has_updates = true;
 	}
 	cJSON_ArrayForEach(entry, entries)
 	{
 		put(l, ctl_text(entry, "name"), strtoull(ctl_text(entry, "version"), NULL, 10));
-		l->has_updates = true;
 	}
 	free(l->cursor);
 	l->cursor = xstrdup(ctl_text(answer, "cursor"));
@@ -156,14 +153,32 @@ char *listing_changes(struct listing *l, bool json)
 	return text;
 }
 
-bool listing_has_updates(const struct listing *l)
+static bool is_transient(const struct entry *e)
 {
-	return l->has_updates;
+	return e->version == 0 && e->reported == 0;
+}
+
+bool listing_has_transients(const struct listing *l)
+{
+	const struct entry *e = l->touched;
+
+	while (e != NULL && !is_transient(e)) {
+		e = e->touched_next;
+	}
+	return e != NULL;
+}
+
+void listing_report_transients(struct listing *l)
+{
+	for (struct entry *e = l->touched; e != NULL; e = e->touched_next) {
+		if (is_transient(e)) {
+			e->reported = UINT64_MAX;
+		}
+	}
 }
 
 void listing_forget_changes(struct listing *l)
 {
-	l->has_updates = false;
 	for (struct entry *e; (e = l->touched) != NULL;) {
 		l->touched = e->touched_next;
 		e->touched_prev = NULL;

@@ -7,8 +7,8 @@
  * restarts, but several may be seen as one.
  *
  * A name that comes and goes while the command runs leaves the listing as it was, but the command
- * may have read that name. So the command runs once more. It does so only once, because the name
- * may be a temporary file of the command itself.
+ * may have read that name. So the command runs once more, and is told of the name's removal. It
+ * runs only once more, because the name may be a temporary file of the command itself.
  *
  * A refusal ends the watch only at its first read. Later, the watch waits until it may read again.
  */
@@ -316,12 +316,15 @@ int ctl_watch(const struct ctl *ctl)
 			wait_ms = ctl_left_ms(retry_at_ms);
 		}
 		now = look(&w, w.has_read ? &told : NULL, wait_ms);
-		disturbed = recheck && listing_has_updates(w.listing);
-		recheck = false;
-		if (differ(&now, &told) || disturbed) {
+		if (differ(&now, &told) || (recheck && listing_has_transients(w.listing))) {
 			settle(&w, &now);
 		}
 		due = differ(&now, &told) || (retry_at_ms != 0 && ctl_left_ms(retry_at_ms) == 0);
+		disturbed = recheck && !due && listing_has_transients(w.listing);
+		recheck = false;
+		if (disturbed) {
+			listing_report_transients(w.listing);
+		}
 		listed = now.directory || (listed && now.answer.status != 200);
 		if (ctl->skip_empty && !listed && is_blank(&now)) {
 			retry_at_ms = 0;

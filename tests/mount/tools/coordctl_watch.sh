@@ -153,9 +153,9 @@ a_large_directory_is_watched() {
 a_name_that_came_and_went_repeats_the_command_once() {
 	ctl put web/a 1
 	watching web/ -- sh -c 'coordctl put web/brief 1 && coordctl rm web/brief && echo "[$(cat)]"'
-	sees "[a] []"
-	ctl put web/b 1
-	sees "[a] [] [b] []"
+	sees "[a] [brief]"
+	mkdir "$cache/web/b" # in one step, as the last run may not have ended yet
+	sees "[a] [brief] [b] [brief]"
 }
 
 a_stop_waits_for_the_command() {
