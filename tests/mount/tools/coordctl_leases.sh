@@ -285,7 +285,7 @@ the_deploy_lock_spans_the_steps_of_a_job() {
 	mc start 1
 }
 
-# on_server NODE RECIPE: systemctl only asks for the reboot.
+# on_server NODE RECIPE: systemctl only asks for the reboot, and sleep takes a tenth of its time.
 on_server() {
 	(
 		export server=$1
@@ -293,7 +293,9 @@ on_server() {
 		hostname() { echo "server$server"; }
 		# shellcheck disable=SC2317
 		systemctl() { touch "$1-$server"; }
-		export -f hostname systemctl
+		# shellcheck disable=SC2317
+		sleep() { command sleep "0.$1"; }
+		export -f hostname systemctl sleep
 		COORDFS_SOCKET=$cluster/node$1/http.sock bash -e -c "$(recipe "$2" | sed "s|http://127.0.0.1:8081|$(url "$1")|")"
 	)
 }
