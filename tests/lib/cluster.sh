@@ -200,6 +200,15 @@ has_mounts() { [ -z "$MOUNT_OBSTACLE" ]; }
 # For the cases that need mounts, in a test that also runs without them: see WITHOUT_MOUNTS in tests/mount/lists.sh.
 need_mounts() { has_mounts || skip "needs mounts"; }
 
+# gVisor answers SO_PEERCRED with the credentials of the process that asks, so coordd cannot know who calls it.
+need_peer_credentials() {
+	python3 -S -c 'import os, socket
+ends = socket.socketpair()
+if os.fork() == 0:
+    os._exit(ends[0].getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED) == os.getpid())
+os._exit(os.wait()[1] != 0)' || skip "needs the peer's credentials in SO_PEERCRED"
+}
+
 runs_without_mounts() (
 	# shellcheck source=tests/mount/lists.sh
 	. "$SOURCE/tests/mount/lists.sh"

@@ -222,6 +222,7 @@ force_ends_a_hold_after_its_notice() {
 
 a_wait_survives_a_restart_and_its_place_a_kill() {
 	local waiter
+	need_peer_credentials
 	answers 200 .granted take 1 wait w1
 	take 2 wait w2 "\"timeout\":$((60 * SLOW))" >"$work/waiter" &
 	waiter=$!

@@ -139,6 +139,7 @@ a_purge_leaves_an_event_and_a_log_line() {
 # --- room ----------------------------------------------------------------------------------------------------------
 
 a_list_longer_than_max_depth_is_pushed_once_and_in_order() {
+	need_peer_credentials
 	in_new_dir
 	ctl queue set --max-depth 7 narrow
 	seq 60 >list

@@ -221,6 +221,7 @@ the_notices_of_the_manual_work() {
 a_job_belongs_to_its_user() {
 	local -a as_nobody=(setpriv --reuid 65534 --regid 65534 --clear-groups)
 	[ "$(id -u)" = 0 ] || skip "not root"
+	need_peer_credentials
 	begin
 	chmod a+x "$work" "$cluster" "$cluster/node1"
 	chmod a+rwx .

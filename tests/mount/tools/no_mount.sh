@@ -52,6 +52,7 @@ coordctl_quotes_its_advice() {
 }
 
 the_other_verbs_work() {
+	need_peer_credentials
 	mc restart 1
 	mc pause 2
 	mc kill 3
