@@ -141,7 +141,7 @@ a_run_that_hangs_is_told_and_has_a_limit() {
 
 a_stop_during_a_notice_starts_no_run() {
 	begin
-	write crontab 'CRON_NOTIFY=touch telling; sleep 1000' '# name: hangs' '# grace: 1s' '@every 1s echo >>runs; sleep 1000'
+	write crontab 'CRON_NOTIFY=touch telling; sleep 1000' '# name: hangs' "# grace: ${SLOW}s" '@every 1s echo >>runs; sleep 1000'
 	serve 1
 	wait_until 10 test -e telling
 	stop 1
