@@ -181,12 +181,26 @@ void cron_pause(struct cron_state *s, bool paused, int64_t now)
 
 /* --- lines that go, and renames -------------------------------------------------------- */
 
+static void miss_since(struct cron_state *s, int64_t first, int64_t now)
+{
+	s->missed = first;
+	s->health = CRON_WAS_MISSED;
+	widen(&s->skipped, (struct cron_gap){first, now + 1});
+}
+
+void cron_cancel_request(struct cron_state *s, int64_t now)
+{
+	if (s->requested) {
+		s->requested = false;
+		miss_since(s, now, now);
+	}
+}
+
 void cron_retire(struct cron_state *s, int64_t now)
 {
-	if (owes_run(s, now) || s->requested) {
-		s->missed = owes_run(s, now) ? s->next : now;
-		s->health = CRON_WAS_MISSED;
-		widen(&s->skipped, (struct cron_gap){s->missed, now + 1});
+	cron_cancel_request(s, now);
+	if (owes_run(s, now)) {
+		miss_since(s, s->next, now);
 	}
 	if (s->retry_at != 0) {
 		give_up(s);
@@ -196,7 +210,6 @@ void cron_retire(struct cron_state *s, int64_t now)
 	s->differs[0] = '\0';
 	s->from = MAX(s->from, now);
 	s->next = 0;
-	s->requested = false;
 }
 
 static bool is_paused_by_user(const struct cron_state *s)

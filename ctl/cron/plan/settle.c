@@ -125,17 +125,22 @@ static bool copy_log(const struct planner *p, const char *from, const char *to)
 static void deliver(
 	struct planner *p, const char *from, const char *to, const struct cron_state *decider)
 {
-	const struct cron_state *closed = planner_record(p, from);
+	const bool is_guessed = cron_item(part(p, "guessed"), to) != NULL;
+	struct cron_state closed = *planner_record(p, from);
 	struct cron_state s = *planner_record(p, to);
 	char message[CRON_KEY_BYTES];
 
 	/* A job that gets its name back during a run has the later log there. */
-	if (strcmp(closed->predecessor, to) == 0 || copy_log(p, from, to)) {
-		cron_inherit(&s, to, closed, from);
+	if (strcmp(closed.predecessor, to) == 0 || copy_log(p, from, to)) {
+		if (is_guessed) {
+			/* The user has asked for neither this name nor this command. */
+			cron_cancel_request(&closed, p->view->now);
+		}
+		cron_inherit(&s, to, &closed, from);
 		if (decider != NULL) {
 			cron_take_decision(&s, decider);
 		}
-		if (s.paused && cron_item(part(p, "guessed"), to) != NULL) {
+		if (s.paused && is_guessed) {
 			s.held = true;
 			s.notices |= CRON_NOTICE_HELD;
 		}

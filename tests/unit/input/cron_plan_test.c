@@ -154,6 +154,27 @@ static void a_kept_pause_that_passes_to_another_name_is_notified(void **state)
 	assert_int_equal(w.machines[0].warnings, 1 << CRON_WARN_HELD);
 }
 
+static void a_request_does_not_pass_to_another_name_and_command(void **state)
+{
+	enum cron_health reason;
+	struct cron_state s;
+
+	deploy(0, A X(0));
+	s = record(0);
+	s.requested = true;
+	world_save(&w, job(0), &s);
+	deploy(0, A X(1));
+	deploy(0, "# name: b\n" X(1));
+	assert_true(record(0).requested);
+	deploy(0, "# name: c\n" X(2));
+	s = record(0);
+	assert_false(s.requested);
+	assert_true(cron_must_notify(&s, &reason));
+	assert_int_equal(reason, CRON_WAS_MISSED);
+	assert_int_equal(s.skipped.first, w.now);
+	assert_int_equal(s.next, START - 1 + HOUR);
+}
+
 static void a_run_without_a_line_is_watched_until_it_ends(void **state)
 {
 	char first[CRON_KEY_BYTES];
@@ -319,6 +340,7 @@ int main(void)
 		BOTH(a_pause_passes_to_similar_lines_once),
 		BOTH(a_pause_that_passes_to_another_name_and_command_is_notified),
 		BOTH(a_kept_pause_that_passes_to_another_name_is_notified),
+		BOTH(a_request_does_not_pass_to_another_name_and_command),
 		BOTH(a_run_without_a_line_is_watched_until_it_ends),
 		BOTH(a_new_line_waits_for_each_similar_run),
 		BOTH(a_due_time_is_taken_over_or_reported),
