@@ -202,6 +202,7 @@ times_that_a_later_run_makes_up_for_are_skipped() {
 	grep -Fx "Command: $UNTIL_GO; rm go" entries
 	ctl cron list | grep ' touch bega….*; rm go '
 	test ! -e told
+	stop 1 # otherwise its run is recorded while the cluster goes down
 }
 
 (
