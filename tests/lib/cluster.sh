@@ -209,6 +209,17 @@ if os.fork() == 0:
 os._exit(os.wait()[1] != 0)' || skip "needs the peer's credentials in SO_PEERCRED"
 }
 
+# libmicrohttpd ends an answer over HTTPS with these calls, after which gVisor sends nothing.
+need_tcp_cork() {
+	python3 -c 'import select, socket
+listener = socket.create_server(("127.0.0.1", 0))
+s = socket.create_connection(listener.getsockname())
+s.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 1)
+s.send(b"x")
+s.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+assert select.select([listener.accept()[0]], [], [], 5)[0]' || skip "needs a TCP that sends corked data"
+}
+
 runs_without_mounts() (
 	# shellcheck source=tests/mount/lists.sh
 	. "$SOURCE/tests/mount/lists.sh"

@@ -57,6 +57,7 @@ abandons() {
 }
 
 a_stalled_node_drops_abandoned_requests() {
+	need_tcp_cork
 	answers 200 .granted take 1 late-kept late
 	answers 200 .done leased 1 /lock/write late '"lock_id":"late-kept","value":"new"'
 	abandons 2 /cache/hold '"key":"late","value":"old"'
@@ -208,6 +209,7 @@ break_lock() { curl -sf -m $((30 * SLOW)) --unix-socket "$cluster/node$1/http.so
 
 force_ends_a_hold_after_its_notice() {
 	local breaker
+	need_peer_credentials
 	answers 200 .granted take 1 forced l7
 	break_lock 2 forced
 	answers 200 '.locks == []' leased 3 /lock/renew l7

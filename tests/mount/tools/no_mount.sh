@@ -64,19 +64,8 @@ the_other_verbs_work() {
 	states_are "running running running"
 }
 
-# A node joins over HTTPS. libmicrohttpd ends an answer with these calls, after which gVisor sends nothing.
-tcp_sends_corked_data() {
-	python3 -c 'import select, socket
-listener = socket.create_server(("127.0.0.1", 0))
-s = socket.create_connection(listener.getsockname())
-s.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 1)
-s.send(b"x")
-s.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-assert select.select([listener.accept()[0]], [], [], 5)[0]'
-}
-
 a_node_and_a_client_are_added() {
-	tcp_sends_corked_data || skip "needs a TCP that sends corked data, for HTTPS"
+	need_tcp_cork # a node joins over HTTPS
 	mc up -n 4 --clients 1
 	states_are "running running running running running"
 	expect_equal 100 "$("$BUILD/coordctl" --socket "$(socket c1)" get limit)" "the value at the client"
