@@ -186,15 +186,22 @@ while_it_runs() { # FUNCTION NAME
 }
 
 # A service does not end by itself: it has the step is_done_.
-expect_good_end() { # NAME
-	if has_step "is_done_${1%%-*}"; then
-		wait_until 90 while_it_runs "is_done_${1%%-*}" "$1"
-		kill "${process[$1]}"
-	else
-		wait_until 90 is_gone "${process[$1]}"
-		wait "${process[$1]}" || fail "$1 has ended with $?: $(cat "$1.said")"
-	fi
-	step "check_${1%%-*}" "$1"
+is_service() { has_step "is_done_${1%%-*}"; } # NAME
+
+# Collects the statuses before it polls for anything: bash forgets a status when a later child gets the same pid.
+expect_good_ends() { # NAME...
+	local name
+
+	for name; do
+		is_service "$name" || wait "${process[$name]}" || fail "$name has ended with $?: $(cat "$name.said")"
+	done
+	for name; do
+		if is_service "$name"; then
+			wait_until 90 while_it_runs "is_done_${name%%-*}" "$name"
+			kill "${process[$name]}"
+		fi
+		step "check_${name%%-*}" "$name"
+	done
 }
 
 # commands_outlast FAULT near|far
@@ -231,9 +238,7 @@ commands_outlast() {
 		step "finish_${name%%-*}" "$name"
 	done
 	drop gate
-	for name in "${names[@]}"; do
-		expect_good_end "$name"
-	done
+	expect_good_ends "${names[@]}"
 }
 
 the_mended_nodes_stop_cleanly() {
