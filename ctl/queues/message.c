@@ -20,7 +20,7 @@
 #define PROXY_PATIENCE_MS 10000u /* behind a proxy, the next request reaches another node */
 #define RATE_WAIT_MS 2000u       /* with -n, so that a loop of pops empties a queue with a rate */
 #define LEASE_END_MAX_MS 1000u
-#define LEASED_END_MAX_MS 20000u /* for the end of a delivery, at whichever node */
+#define LEASED_END_MAX_MS 20000u /* to give a message back, at whichever node */
 #define SESSION_MS 10000u        /* in which the cluster notices the death of a node */
 
 /* --- leases of the cluster ------------------------------------------------------------- */
@@ -389,16 +389,16 @@ struct answer message_end(struct client *c, const char *path, cJSON *body)
 {
 	const bool is_large = client_is_url(client_node(c)) &&
 			      strlen(ctl_text(body, "result")) > CLIENT_LARGE_BYTES;
+	const bool is_ack = strcmp(path, "/queue/ack") == 0;
 	struct answer a;
 
 	if (!cJSON_HasObjectItem(body, "lease_id")) {
 		return lease_send(c, path, body, is_large ? CALL_PATIENCE_MS : MESSAGE_END_MAX_MS);
 	}
 	a = CALL(c, path, body,
-		.deadline_ms = call_in(is_large ? CALL_PATIENCE_MS : LEASED_END_MAX_MS),
+		.deadline_ms = call_in(is_ack ? CALL_PATIENCE_MS : LEASED_END_MAX_MS),
 		.slow_ms = is_large ? 0 : RETRY_BRISK_MS, .persist_until_ms = CALL_NEVER);
-	if (a.repeated && answer_says(&a, "not_held") &&
-		(ctl_is(a.json, "done") || strcmp(path, "/queue/ack") != 0)) {
+	if (a.repeated && answer_says(&a, "not_held") && (ctl_is(a.json, "done") || !is_ack)) {
 		a.status = 200;
 	}
 	return a;

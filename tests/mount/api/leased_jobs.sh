@@ -233,6 +233,20 @@ lost_answers_neither_lose_nor_repeat_a_job() {
 	is_empty lossy
 }
 
+# The job stops the worker's only server. The outage lasts until a lease of 22 s has expired.
+an_acknowledgement_outlasts_an_outage_within_its_lease() {
+	local worker ctl=("$BUILD/coordctl" --url "$(url 2)")
+	answers 200 .id ask 1 push outage '"message":"a"'
+	"$BUILD/coordctl" --url "$(url 1)" queue run --once --ttl 10m outage -- "$SOURCE/mount-cluster.sh" stop --dir "$cluster" 1 &
+	worker=$!
+	wait_until 20 eval '! api 1 /livez'
+	wait_until 20 "${ctl[@]}" lock acquire --lease outage --ttl 22 outage
+	"${ctl[@]}" lock run --ttl 10m outage true
+	mc start 1
+	wait $worker
+	is_empty outage
+}
+
 run_cases \
 	any_node_ends_a_delivery_of_a_lease \
 	a_job_is_not_done_in_another_queue \
@@ -244,4 +258,5 @@ run_cases \
 	a_busy_worker_is_a_worker_of_all_its_queues \
 	a_dead_server_costs_its_idle_worker_no_delivery \
 	a_job_goes_on_when_its_server_stops \
-	lost_answers_neither_lose_nor_repeat_a_job
+	lost_answers_neither_lose_nor_repeat_a_job \
+	an_acknowledgement_outlasts_an_outage_within_its_lease
