@@ -111,12 +111,20 @@ expired_tokens_displace_no_valid_one_and_can_be_replaced_in_turn() {
 	ctl --json token list | jq -e '[.http_tokens[] | select(.name == "second") | .role] == ["read"]'
 }
 
+# On a busy machine, a short token can expire before the job begins. That shows nothing, so a longer token follows.
 a_job_does_not_fail_because_its_token_expires() {
-	ctl queue push expiring job
-	ctl token --http --name expiring --ttl 3 >"$work/expiring"
-	expect_status 125 "$BUILD/coordctl" --url "http://127.0.0.1:$((port + 16))" --token-file "$work/expiring" \
-		queue run --ttl $((10 * SLOW)) expiring -- sleep 600
-	expect_equal 1 "$(ctl queue run --once expiring printenv COORDFS_DELIVERIES)" "deliveries"
+	local ttl name
+
+	for ttl in 3 10 $((10 + 5 * SLOW)); do
+		name=expiring-$ttl
+		ctl queue push "$name" job
+		ctl token --http --name "$name" --ttl "$ttl" >"$work/$name"
+		expect_status 125 "$BUILD/coordctl" --url "http://127.0.0.1:$((port + 16))" --token-file "$work/$name" \
+			queue run --ttl $((10 * SLOW)) "$name" -- sh -c 'echo begun; exec sleep 600' >"$work/output"
+		[ ! -s "$work/output" ] || break
+	done
+	grep -x begun "$work/output" || fail "each token expired before its job began"
+	expect_equal 1 "$(ctl queue run --once "$name" printenv COORDFS_DELIVERIES)" "deliveries"
 }
 
 a_narrower_token_renews_all_until_the_old_one_is_revoked() {
