@@ -75,7 +75,7 @@ static void put(struct listing *l, const char *name, uint64_t version)
 	struct entry *dir = slash != NULL ? find(l, name, (size_t)(slash - name)) : NULL;
 	struct entry *e = find(l, name, strlen(name));
 
-	if (e != NULL && version == e->version) {
+	if (version == (e != NULL ? e->version : 0)) {
 		return;
 	}
 	if (e == NULL) {
@@ -151,30 +151,6 @@ char *listing_changes(struct listing *l, bool json)
 	}
 	(void)fclose(out);
 	return text;
-}
-
-static bool is_transient(const struct entry *e)
-{
-	return e->version == 0 && e->reported == 0;
-}
-
-bool listing_has_transients(const struct listing *l)
-{
-	const struct entry *e = l->touched;
-
-	while (e != NULL && !is_transient(e)) {
-		e = e->touched_next;
-	}
-	return e != NULL;
-}
-
-void listing_report_transients(struct listing *l)
-{
-	for (struct entry *e = l->touched; e != NULL; e = e->touched_next) {
-		if (is_transient(e)) {
-			e->reported = UINT64_MAX;
-		}
-	}
 }
 
 void listing_forget_changes(struct listing *l)

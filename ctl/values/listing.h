@@ -21,10 +21,6 @@ uint64_t listing_version(const struct listing *l);
 /* Returns a line for each name that was made, changed or removed since the changes were last
  * forgotten, in the order of the alphabet; the caller frees the text. */
 char *listing_changes(struct listing *l, bool json);
-/* A transient is a name that came and went since then. listing_changes() leaves it out. */
-bool listing_has_transients(const struct listing *l);
-/* Let listing_changes() give the present transients as removed names. */
-void listing_report_transients(struct listing *l);
 void listing_forget_changes(struct listing *l);
 
 #endif

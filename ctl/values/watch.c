@@ -6,10 +6,6 @@
  * node answers when there is news. So no change is missed while a command runs or the node
  * restarts, but several may be seen as one.
  *
- * A name that comes and goes while the command runs leaves the listing as it was, but the command
- * may have read that name. So the command runs once more, and is told of the name's removal. It
- * runs only once more, because the name may be a temporary file of the command itself.
- *
  * A refusal ends the watch only at its first read. Later, the watch waits until it may read again.
  */
 #include <errno.h>
@@ -298,7 +294,6 @@ int ctl_watch(const struct ctl *ctl)
 	struct watch w = {.client = client_new(ctl->socket), .ctl = ctl, .listing = listing_new()};
 	struct sight told = {.version = "0"};
 	uint64_t retry_at_ms = 0; /* 0: no retry is pending */
-	bool recheck = false;     /* the command has just dealt with a change of the directory */
 
 	w.key = key_of(&w, ctl->operands[0]);
 	w.command = ctl->operands[1] != NULL ? ctl->operands + 1 : NULL;
@@ -306,29 +301,21 @@ int ctl_watch(const struct ctl *ctl)
 		told = look(&w, NULL, 0);
 	}
 	for (bool listed = told.directory;;) {
-		uint64_t wait_ms = recheck ? 0 : WAIT_MS;
 		struct sight now;
-		bool disturbed, due;
 
 		if (retry_at_ms == 0) {
 			listing_forget_changes(w.listing);
-		} else {
-			wait_ms = ctl_left_ms(retry_at_ms);
 		}
-		now = look(&w, w.has_read ? &told : NULL, wait_ms);
-		if (differ(&now, &told) || (recheck && listing_has_transients(w.listing))) {
+		now = look(&w, w.has_read ? &told : NULL,
+			retry_at_ms != 0 ? ctl_left_ms(retry_at_ms) : WAIT_MS);
+		if (differ(&now, &told)) {
 			settle(&w, &now);
-		}
-		due = differ(&now, &told) || (retry_at_ms != 0 && ctl_left_ms(retry_at_ms) == 0);
-		disturbed = recheck && !due && listing_has_transients(w.listing);
-		recheck = false;
-		if (disturbed) {
-			listing_report_transients(w.listing);
 		}
 		listed = now.directory || (listed && now.answer.status != 200);
 		if (ctl->skip_empty && !listed && is_blank(&now)) {
 			retry_at_ms = 0;
-		} else if (due || disturbed) {
+		} else if (differ(&now, &told) ||
+			   (retry_at_ms != 0 && ctl_left_ms(retry_at_ms) == 0)) {
 			const int status = tell(&w, &now, listed);
 
 			retry_at_ms = status != 0 && ctl->retry_ms != 0
@@ -337,7 +324,6 @@ int ctl_watch(const struct ctl *ctl)
 			if (ctl->once && retry_at_ms == 0) {
 				return status;
 			}
-			recheck = due && now.directory && w.command != NULL && retry_at_ms == 0;
 		}
 		answer_fini(&told.answer);
 		told = now;

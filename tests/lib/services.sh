@@ -39,8 +39,9 @@ install_services() { # MACHINE
 	stand_in "$1" my-server 'exec sleep infinity'
 	save "$1" register /usr/local/bin/register
 	unit "$1" register "$(block script-lines && echo "Environment=address=%H:80")"
-	stand_in "$1" update-balancer 'ls /mnt/coord/cache/web | xargs >"/shared/balanced.$(hostname)"'
-	unit "$1" discover "ExecStart=$(block discover)"
+	stand_in "$1" update-balancer 'echo "$@" >"/shared/balanced.$(hostname)"'
+	save "$1" discover /usr/local/bin/discover
+	unit "$1" discover "$(block script-lines)"
 
 	at "$1" systemctl enable --now "${SERVICES[@]}"
 }

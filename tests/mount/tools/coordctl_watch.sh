@@ -149,15 +149,6 @@ a_large_directory_is_watched() {
 	ctl ls -R large/in | diff <(echo large/in/deep/ && cat keys) -
 }
 
-# The first run may have read `brief`. Each further run makes that name too, which must not keep the watch running.
-a_name_that_came_and_went_repeats_the_command_once() {
-	ctl put web/a 1
-	watching web/ -- sh -c 'coordctl put web/brief 1 && coordctl rm web/brief && echo "[$(cat)]"'
-	sees "[a] [brief]"
-	mkdir "$cache/web/b" # in one step, as the last run may not have ended yet
-	sees "[a] [brief] [b] [brief]"
-}
-
 a_stop_waits_for_the_command() {
 	echo x >"$cache/stop"
 	watching stop -- "${STUBBORN[@]}"
@@ -224,7 +215,7 @@ a_failed_command_gets_the_names_again() {
 	sees "a a,b a,b"
 	ctl put owed/c 1
 	sees "a a,b a,b a,b,c"
-	mkdir "$cache/owed/d" # in one step, as the last run may not have ended yet
+	ctl put owed/d 1
 	sees "a a,b a,b a,b,c d"
 }
 
@@ -263,7 +254,6 @@ run_cases \
 	a_directory_is_watched \
 	no_last_state_of_a_tree_is_missed \
 	a_large_directory_is_watched \
-	a_name_that_came_and_went_repeats_the_command_once \
 	a_stop_waits_for_the_command \
 	the_example_of_the_manual_keeps_the_last_good_setting \
 	the_example_of_the_readme_reloads_after_a_change \

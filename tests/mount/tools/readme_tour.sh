@@ -148,9 +148,11 @@ the_page_of_values_works_as_printed() {
 
 stand_in() { printf '#!/bin/sh\n%s\n' "$2" | install -D /dev/stdin "$work/stand-ins/$1"; } # PROGRAM CODE
 
-start_block() { # NODE NAME
-	node=$1 PATH=$work/stand-ins:$PATH COORDFS_SOCKET=$cluster/node$1/http.sock bash -c "exec $(recipe "$2")" &
+start_script() { # NODE TEXT
+	node=$1 PATH=$work/stand-ins:$PATH COORDFS_SOCKET=$cluster/node$1/http.sock bash -c "$2" &
 }
+
+start_block() { start_script "$1" "exec $(recipe "$2")"; } # NODE NAME
 
 the_next_leader_takes_over() {
 	local first
@@ -178,14 +180,27 @@ watchers_follow() { # WORD
 the_watchers_outlast_a_stop_of_coordd() {
 	enter_demo
 	stand_in systemctl 'cat cluster/mnt3/cache/app/conf >loaded'
-	stand_in update-balancer 'ls cluster/mnt3/cache/web >balanced'
+	stand_in update-balancer 'printf "%s\n" "$@" >balanced'
 	env -C cluster/mnt3/cache sleep infinity &
 	start_block 3 reload
-	start_block 3 discover
+	start_script 3 "$(recipe discover)"
 	watchers_follow before
 	mc stop 3
 	mc start 3
 	watchers_follow after
+}
+
+# An instance comes and goes during each run, and the first run fails.
+the_balancer_gets_only_living_instances() {
+	enter_demo
+	rm -rf cluster/mnt1/cache/web
+	stand_in update-balancer 'coordctl put web/brief x; coordctl rm web/brief
+		test -e failed && echo "[$*]" >balanced || ! touch failed'
+	start_script 3 "$(recipe discover)"
+	coordctl value run web/n1 x -- sleep infinity &
+	wait_until 30 grep -xF '[n1]' balanced
+	kill $!
+	wait_until 30 grep -xF '[]' balanced
 }
 
 the_page_of_troubles_works_as_printed() {
@@ -217,7 +232,7 @@ the_http_api_works_as_printed() {
 
 run_cases the_readme_works_as_printed the_manual_installs_the_newest_of_several_releases the_tour_works_as_printed \
 	the_page_of_locks_works_as_printed the_page_of_jobs_works_as_printed the_page_of_values_works_as_printed \
-	the_next_leader_takes_over the_watchers_outlast_a_stop_of_coordd the_page_of_troubles_works_as_printed \
-	the_check_for_scripts_notices_a_dead_server the_http_api_works_as_printed \
+	the_next_leader_takes_over the_watchers_outlast_a_stop_of_coordd the_balancer_gets_only_living_instances \
+	the_page_of_troubles_works_as_printed the_check_for_scripts_notices_a_dead_server the_http_api_works_as_printed \
 	a_second_or_failed_restore_destroys_nothing a_second_restore_in_kubernetes_deletes_nothing \
 	units_crontabs_and_paths_suit_both_installations
