@@ -345,10 +345,29 @@ static void check(struct node *n, struct ephemeral *e)
 	check_done(e, next_ms);
 }
 
+/* Extend the leases by the time for which this node has hung, as it has read no renewals meanwhile.
+ * The limit is that of makers_session_live(): a renewal may have been read before this tick. */
+static void extend_leases_after_hang(struct node *n)
+{
+	const uint64_t last_ms = n->caches->makers_tick_ms, gap_ms = n->now_ms - last_ms;
+	const uint64_t limit_ms = n->now_ms + n->o.ttl_ms;
+
+	n->caches->makers_tick_ms = n->now_ms;
+	if (last_ms == 0 || gap_ms <= n->o.raft.election_timeout_ms) {
+		return;
+	}
+	for (struct maker *m = n->caches->makers; m != NULL; m = m->hh.next) {
+		if (m->until_ms < limit_ms) {
+			m->until_ms = MIN(m->until_ms + gap_ms, limit_ms);
+		}
+	}
+}
+
 void ephemeral_tick(struct node *n)
 {
 	struct ephemeral *e;
 
+	extend_leases_after_hang(n);
 	if (check_due(n) == NULL || !node_lives(n) || n->taking_over || n->draining ||
 		n->stopping) {
 		return;

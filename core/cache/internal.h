@@ -351,6 +351,7 @@ struct caches {
 	struct ephemeral *ephemerals; /* uthash; owned */
 	struct heap_node *checks;     /* of `ephemerals`, by when each is due */
 	struct watch_list *marks;     /* of `ephemerals`, by the node or session of the mark */
+	uint64_t makers_tick_ms;      /* the last call of ephemeral_tick() */
 
 	struct core_cache_op *ops; /* utlist; owned */
 	struct core_cache_op *answers;

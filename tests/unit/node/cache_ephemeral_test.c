@@ -155,6 +155,31 @@ static void a_lease_can_be_renewed_after_an_outage(void **state)
 	assert_value(w, "x", "-");
 }
 
+/* The session outlives the pause, and the first tick comes before any renewal is read. */
+static void a_lease_does_not_run_while_its_node_is_paused(void **state)
+{
+	struct world *w = *state;
+	const uint64_t file = held(w, 1, "here"), session = node_at(w, 1)->lease.session;
+
+	assert_true(core_ephemeral_renew(core_at(w, 1), FIRST, TTL_MS / 4, 0));
+	sleep_ms(w, TTL_MS / 3);
+	pass(w, TTL_MS / 8);
+	assert_true(core_ephemeral_renew(core_at(w, 1), FIRST, TTL_MS / 4, 0));
+	assert_int_equal(node_at(w, 1)->lease.session, session);
+	assert_int_equal(x_at(w, 2)->file, file);
+}
+
+static void a_pause_of_its_node_does_not_renew_a_lease(void **state)
+{
+	struct world *w = *state;
+
+	(void)held(w, 1, "here");
+	assert_true(core_ephemeral_renew(core_at(w, 1), FIRST, TTL_MS / 4, 0));
+	sleep_ms(w, TTL_MS / 3);
+	pass(w, TTL_MS / 3);
+	assert_false(core_ephemeral_renew(core_at(w, 1), FIRST, TTL_MS / 4, 0));
+}
+
 /* The others may have a leader again at any time, and would remove the value one TTL later. */
 static void a_client_with_a_value_soon_leaves_a_server_without_a_leader(void **state)
 {
@@ -580,6 +605,8 @@ int main(void)
 		cache_test(it_stays_unchanged_through_an_outage),
 		cache_test(it_goes_after_an_outage_in_which_its_maker_has_ended),
 		cache_test(a_lease_can_be_renewed_after_an_outage),
+		cache_test(a_lease_does_not_run_while_its_node_is_paused),
+		cache_test(a_pause_of_its_node_does_not_renew_a_lease),
 		cache_test(a_client_with_a_value_soon_leaves_a_server_without_a_leader),
 		cache_test(it_passes_from_an_ended_maker_to_a_living_one_without_a_gap),
 		cache_test(a_lease_of_the_cluster_keeps_it_beyond_the_death_of_its_node),
