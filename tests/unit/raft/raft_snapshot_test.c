@@ -318,6 +318,25 @@ static void a_damaged_transfer_begins_again(void **state)
 	assert_int_equal(server(f, 2)->chunks_written, 2);
 }
 
+/* A late chunk of an older snapshot makes the transfer begin twice, and the disk answers both. */
+static void a_repeated_answer_of_the_disk_does_not_stop_the_transfer(void **state)
+{
+	struct fixture *f = *state;
+
+	elect(f, 1);
+	hold_disk(f, 2);
+	tell(f, 2, chunk(f, 60, 0));
+	tell(f, 2, chunk(f, 50, 0));
+	tell(f, 2, chunk(f, 60, 0));
+	raft_snapshot_written(raft_of(f, 2), 1, 60, 100, false);
+	tell(f, 2, chunk(f, 60, 100));
+	raft_snapshot_written(raft_of(f, 2), 1, 50, 100, false);
+	raft_snapshot_written(raft_of(f, 2), 1, 60, 100, false);
+	raft_snapshot_written(raft_of(f, 2), 1, 60, 200, false);
+	flush(f, 2);
+	assert_int_equal(last_sent(f, 2, 1, RAFT_SNAPSHOT_RESP)->offset, 200);
+}
+
 /* The power goes when the snapshot has been renamed, but the log has not been restarted. */
 static void a_log_that_ends_before_the_snapshot_is_given_up_at_start(void **state)
 {
@@ -389,6 +408,7 @@ int main(void)
 		T(chunks_out_of_order_are_answered_with_what_is_wanted),
 		T(nothing_is_appended_while_a_snapshot_is_installed),
 		T(a_damaged_transfer_begins_again),
+		T(a_repeated_answer_of_the_disk_does_not_stop_the_transfer),
 		T(a_log_that_ends_before_the_snapshot_is_given_up_at_start),
 		T(a_snapshot_of_a_later_term_than_the_vote_is_a_start),
 		T(a_restart_finds_trailing_entries_before_the_snapshot),
