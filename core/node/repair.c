@@ -94,17 +94,31 @@ static void round_failed(struct node *n, struct repair_round *round)
 	round->chunk.count = 0;
 }
 
+/* The member's last entries may be those of a deposed leader. Only the leader finds that out. */
+static bool needs_snapshot(const struct node *n, uint64_t member, uint64_t last_index)
+{
+	struct raft_peer_report peers[RAFT_SERVERS_MAX];
+	const size_t n_peers = MIN(raft_peers(n->raft, peers, RAFT_SERVERS_MAX), RAFT_SERVERS_MAX);
+
+	for (size_t i = 0; i < n_peers; i++) {
+		if (peers[i].id == member && peers[i].snapshot) {
+			return true;
+		}
+	}
+	return last_index < state_index(n->state) && raft_entry_at(n->raft, last_index + 1) == NULL;
+}
+
 /* How far can the chunk be given up, for this member? A member that is behind, or repairs its own
  * copy, may have the messages later. But one that needs a snapshot first must not be waited for,
  * because no snapshot can be sent while the chunk is neither repaired nor lost. */
-static enum damage_state judge(const struct node *n, const Wire__ChunkOffer *w)
+static enum damage_state judge(const struct node *n, uint64_t from, const Wire__ChunkOffer *w)
 {
 	const bool behind = w->last_index < state_index(n->state);
 
 	if (w->repairing && !w->damaged) {
 		return DAMAGE_ASKED; /* it is searching its log, which needs no other member */
 	}
-	if (behind && raft_entry_at(n->raft, w->last_index + 1) == NULL) {
+	if (needs_snapshot(n, from, w->last_index)) {
 		return DAMAGE_LOST;
 	}
 	if (w->damaged) {
@@ -124,7 +138,7 @@ static void note_refusal(
 			continue;
 		}
 		round->awaited[i] = round->awaited[--round->n_awaited];
-		v->state = MIN(v->state, judge(n, w));
+		v->state = MIN(v->state, judge(n, from, w));
 		if (w->index > MAX(state_index(n->state), v->ahead_index)) {
 			v->ahead = from;
 			v->ahead_index = w->index;

@@ -105,6 +105,7 @@ foreach name, run : {
   'losses_slow_disk': ['231', '--values', 'queues,values,drift,makers,losses'], # it delays a search of the log
   'losses_unknown_learner': ['176', '--ordered', 'mounts,queues,moments,losses'], # a member that is behind must answer one that has joined since
   'losses_unknown_leader': ['780', '--members', 'queues,drift,moments,kills,losses'], # a new member must answer a leader that is not in its configuration
+  'deposed_leader': ['70986', '--plain', 'mounts,queues,store,backlog,new-options,drift,moments,kills,damage,rules,ephemeral,cluster-leases'], # it needs a snapshot, though its log is long enough
   'waiting_pushes': ['916', '--sessions', 'mounts,queues,values,backlog,moments,damage'], # behind delayed jobs in a full queue
   'early_stamp': ['3813', '--short-leaders', 'mounts,queues,store,backlog,drift,moments,kills,damage'], # a leader's own command from before it knew the time
   'late_frames': ['4749', '--plain', 'mounts,takeovers,store,new-options,moments,kills'], # on a link that was slow until the faults stopped
