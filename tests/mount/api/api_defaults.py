@@ -10,7 +10,8 @@ import os
 import re
 import sys
 
-connection = http.client.HTTPConnection(sys.argv[1], timeout=30 * int(os.environ.get("COORDFS_SLOW", "1")))
+SLOW = int(os.environ.get("COORDFS_SLOW", "1"))
+connection = http.client.HTTPConnection(sys.argv[1], timeout=30 * SLOW)
 twins = (f"twin{n:05}" for n in itertools.count())
 # The values of these fields differ between twins: ids, clocks, and the time that is left of a lease.
 VARYING = re.compile(r"(.*_)?(id|token|version|serial|ms|at)|token_string|pop_tag|cursor|next|lease|duration|age")
@@ -58,6 +59,8 @@ def outcome(route, kind, ttl, more):
     body = {row["name"]: known[row["name"]] for row in route["fields"] if row["name"] in known}
     seen = [must(path, **(more | body))]
     must("/queue/push", queue_name=name, message="last")  # reaches the log after the request's own commands
+    if path == "/queue/ack":  # the exception: without a lease, a push can overtake it
+        assert must("/queue/wait", queue_name=name, first_id=known["id"], timeout=10 * SLOW)["empty"], (kind, more)
     seen += [post("/lock/renew", **{kind: name}), post("/lock/read", lock_id=name),
              post("/cache/read", key=f"{name}/v"),
              post("/queue/peek", queue_name=name), post("/queue/peek", queue_name=f"{name}@dead")]
