@@ -559,8 +559,8 @@ coordctl_follows_its_token_file_and_takes_a_refusal_for_a_loss() {
 	: >requests
 	wait_until 10 is_followed new
 	expect_status 1 flock -n "$(lock 1 followed)" true
+	: >requests # the refused tries can be over before use_tokens returns
 	use_tokens
-	: >requests
 	expect_status 125 wait $runner
 	[ "$(matching_lines -c '^/lock/renew ' requests)" -ge 16 ] # another node behind the proxy might know the token
 	kill $proxy
