@@ -44,6 +44,7 @@ each_difference_is_reported_with_its_machines_until_it_ends() {
 	stop 3
 	save secret3 $SECRET
 	start 3 --store-quota 1G --store "redis://$A,$B"
+	wait_until 20 report_on "$work/n3" version # from now on it handles SIGTERM
 	for node in 1 2 3; do
 		save tokens$node "$CI"
 	done
