@@ -9,16 +9,21 @@ declare -A services
 
 # Each case has a directory of its own, which is the home of its jobs, and begins without jobs.
 begin() {
-	local dir
 	in_new_dir
 	wait_until 20 no_service_runs # children of those of the last case may still write their records
-	for dir in $(ctl ls | sed -n 's,^\(once-per-cron[^/]*\)/*$,\1,p'); do
+	wait_until 20 remove_crontabs # a listing can lack their last writes (V13)
+}
+
+remove_crontabs() {
+	local dir dirs
+	dirs=$(ctl ls | sed -n 's,^\(once-per-cron[^/]*\)/*$,\1,p') || return
+	for dir in $dirs; do
 		keys_below "$dir" | tac | xargs -r -d '\n' -n 1 coordctl rm
-		ctl rm "$dir"
+		ctl rm "$dir" || return
 	done
 }
 
-no_service_runs() { ! pgrep -f "$cluster/node./http.sock cron "; }
+no_service_runs() { ! pgrep -f "($cluster/node./http.sock|--url http://127.0.0.1:$((port + 16))( .*)?) cron "; }
 
 keys_below() { ctl ls -R "$1" | sed 's,/$,,' || [ $? = 1 ]; } # DIRECTORY, which may be missing
 
@@ -46,6 +51,7 @@ serve() { # NODE [FILE [OPTION...]]
 stop() { # NODE...
 	local node
 	for node; do
+		wait_until 20 pgrep -P "${services[$node]}" # it handles signals before it starts a child
 		kill "${services[$node]}"
 		wait "${services[$node]}"
 	done
@@ -54,6 +60,10 @@ stop() { # NODE...
 job_is() { ctl --json cron list | jq -e -s --arg name "$1" ".[] | select(.name == \$name) | $2" >/dev/null; } # NAME CONDITION
 
 job_with() { ctl --json cron list | jq -r --arg text "$1" 'select(.command // "" | contains($text)).name' | grep .; } # TEXT of its command
+
+metrics_show_success() { # NAME
+	status_file 1 metrics | grep -E "^coordfs_cron_last_success_timestamp_seconds\{cron_job=\"$1\"\} [1-9][0-9]{9}$"
+}
 
 is_awaited() { [ "$(lock_report 1 "$1" .n_waiters)" != 0 ]; } # LOCK
 

@@ -37,13 +37,14 @@ a_job_gets_what_cron_gives_it() {
 		"$NEVER"' { echo "$WORD $COORDFS_JOB ${BASH##*/} \%"; cat; } >got; echo out; echo err >&2%one%two'
 	serve 1
 	start env
-	wait_until 10 results_are env "done"
+	wait_until 10 job_is env '.last.result == "done"' # the log has the result before the record
+	results_are env "done"
 	lines_are got "a b env bash % one two"
 	expect_equal "out err" "$(ctl --json cron log env | jq -r .output | xargs)" "the output"
 	grep -x out said1
 	ctl cron log env | grep -E '^([-0-9 ]*[0-9]{2}:[0-9]{2}:[0-9]{2} +){2}n1 +[0-9.]+s +done$'
 	ctl cron list | grep -E '^0 0 30 2 \*.* n1 +done +- +well +env$'
-	grep -E '^coordfs_cron_last_success_timestamp_seconds\{cron_job="env"\} [1-9][0-9]{9}$' <(status_file 1 metrics)
+	wait_until 10 metrics_show_success env
 	expect_no_output "jobs of --once-per" ctl --json lock runs
 }
 
@@ -57,7 +58,7 @@ a_failure_is_told_once_and_so_is_its_end() {
 	start backup
 	wait_until 10 test -s news
 	appears 2 cron_job 'cron job backup: its last run failed'
-	expect_status 1 ctl status --check
+	expect_status 1 ctl_on 2 status --check
 	ctl status
 	expect_equal "failed failed" "$(results backup)" "the runs"
 	grep -x 'no database' news
@@ -136,6 +137,7 @@ a_run_that_hangs_is_told_and_has_a_limit() {
 	start limited
 	wait_until 10 grep 'an earlier run has not ended' news
 	wait_until 10 grep -x 'limited failed' told
+	wait_until 10 test -s runs
 	expect_equal "max-time 1" "$(results limited) $(wc -l <runs)" "the result, and the runs of the other job"
 }
 

@@ -94,7 +94,8 @@ a_lost_run_without_a_line_is_told() {
 	kill -KILL "${pids[@]}" || true
 	touch go
 	ctl lock break cron.shop.save || true # its lease may have ended
-	touch b                               # brings the next round forward
+	# Bring the next round forward. An edit could interrupt the notification, which would then be repeated.
+	ctl put once-per-cron.shop/@changes shop/save
 	wait_until 70 grep 'on n1: lost' news
 	lines_are told "shop/save failed"
 }

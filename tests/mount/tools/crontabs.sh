@@ -90,10 +90,11 @@ a_name_keeps_the_pause_and_the_log() {
 	wait_until 10 job_is backup '.last.result == "done"'
 	ctl cron pause backup
 	write crontab CRONTAB_NAME=shop "${job[@]}"
-	wait_until 20 is_unknown once-per-cron/backup
+	wait_until 20 job_is shop/backup true
+	is_unknown once-per-cron/backup
 	job_is shop/backup '.state == "paused"'
 	ctl cron log backup | grep '^ *saved'
-	grep -F '{cron_job="shop/backup"} 1' <(status_file 1 metrics)
+	wait_until 10 metrics_show_success shop/backup
 	expect_no_output "jobs of --once-per" ctl --json lock runs
 	write crontab CRONTAB_NAME=store "${job[@]}"
 	appears 2 cron_schedule 'crontab shop on n1: its last edit is refused'
@@ -382,6 +383,7 @@ a_name_that_has_reached_one_machine_can_be_taken_back() {
 	wait_until 10 machines_with '|600' 2
 	sed -i 1iCRONTAB_NAME=shop a
 	wait_until 20 eval "ctl cron list | grep 'cron resume once-per-cron/back'"
+	wait_until 10 job_is shop/back true # the old record is closed first
 	stop 1
 	ctl cron forget shop/back
 	ctl cron resume once-per-cron/back
@@ -529,6 +531,7 @@ a_failure_is_told_although_its_job_has_a_new_record() {
 }
 
 late_output_is_mailed_after_an_edit_and_at_a_stop() {
+	local turn
 	begin
 	mkdir bin
 	printf '#!/bin/sh\ncat >>%s/mails\n' "$PWD" >bin/sendmail
@@ -539,17 +542,20 @@ late_output_is_mailed_after_an_edit_and_at_a_stop() {
 	PATH=$PWD/bin:$PATH serve 1 7>&- 8>&-
 	start late
 	wait_until 10 test -e began
+	turn=$(child_with_children "${services[1]}")
 	echo "$NEVER true" >>./crontab
 	wait_until 10 grep 'has 2 jobs' said1
 	echo >&7
 	wait_until 10 grep 'job late: done' said1
-	wait_until 10 a_child_defers_signals "${services[1]}"
+	wait_until 10 defers_signals "$turn"
 	timeout 60 seq 200000 >&8 # more than the pipes hold
 	stop 1
 	grep -x 1000 mails
 }
 
-a_child_defers_signals() { [[ $(ps -o blocked= --ppid "$1") == *[1-9a-f]* ]]; } # PID
+child_with_children() { ps -o ppid= --ppid "$(pgrep -d , -P "$1")" | sort -u | xargs; } # PID
+
+defers_signals() { [[ $(ps -o blocked= -p "$1") == *[1-9a-f]* ]]; } # PID
 
 a_named_crontab_follows_the_zone_of_its_machine() {
 	local zone
