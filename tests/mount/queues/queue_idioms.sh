@@ -152,7 +152,7 @@ gawk_is_safe_and_mawk_is_not() {
 	is_safe gawk 'gawk' gawk "$AWK"
 	is_safe mawk-interactive 'mawk -W interactive' mawk -W interactive "$AWK"
 	mkdir long && cd long
-	sed "4,\$s/\$/ $(printf %0500d 0)/" ../jobs >./jobs # more than the buffer that mawk fills first
+	sed "301,\$s/\$/ $(printf %0830d 0)/" ../jobs >./jobs # more than the first buffer of a newer mawk
 	is_unsafe mawk 'mawk' mawk "$AWK"
 }
 
