@@ -243,6 +243,7 @@ a_silent_writer_of_other_programs_values_delays_no_grant() {
 	exec 3<&- 4>&-
 	# More descriptors than coordd reads.
 	(ulimit -n 2000 && for _ in $(seq 1100); do exec {_}</dev/null; done && flock "$(lock 1 other)" true)
+	wait_until 20 is_free 1 other # during an election, mkdir would still see the released lock (V13)
 	mkdir "$(lock 1 other)"
 	rmdir "$(lock 1 other)"
 	expect_equal "$earlier" "$(grep -c 'WARN fs.not_refreshed' "$cluster/node1/coordd.log")" "warnings"
