@@ -51,6 +51,11 @@ follow_advice() {
 	commands=$(advised "$1" "$2" "$3") && paste_on "${4:-$1}" "$commands ${5:-}"
 }
 
+advised_status_has() { follow_advice "$1" "$2" status "${4:-$1}" | grep -e "$3"; }
+
+# advised_status_names NODE PROBLEM PATTERN [WHERE]: it waits, because `coordctl status` fails until a new node knows a leader.
+advised_status_names() { wait_until 20 advised_status_has "$@"; }
+
 # A kernel that lacks something is a problem that no test can mend.
 has_no_problem() { status_file "$1" problems | jq -e 'all(.problems[]; .kind == "kernel")' >/dev/null; } # NODE
 

@@ -73,7 +73,7 @@ yama_is_named_where_it_hides_programs() {
 the_problem_goes_when_yama_allows_tracing() {
 	on_system "$(yama 3)" "" &
 	appears "$dir" no_page_cache 'kernel: on .*may not trace'
-	follow_advice "$dir" no_page_cache status | grep 'Yama forbids'
+	advised_status_names "$dir" no_page_cache 'Yama forbids'
 	kill $!
 	wait $!
 	on_system "$(yama 0)" "" &

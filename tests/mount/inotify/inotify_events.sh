@@ -150,7 +150,7 @@ a_read_only_mount_reports_that_it_has_no_events() {
 	with_client -o ro
 	gets_no_worker read-only
 	appears "$work/extra" no_inotify 'kernel: on .*read-only'
-	follow_advice "$work/extra" no_inotify status | grep 'kernel: on .*read-only'
+	advised_status_names "$work/extra" no_inotify 'kernel: on .*read-only'
 }
 
 # Without these capabilities, the kernel checks root's rights as those of any user.

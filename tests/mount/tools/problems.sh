@@ -303,7 +303,7 @@ a_kernel_that_hides_processes() {
 	appears 1 no_descendants 'kernel: on .*cannot find the processes'
 	appears 1 no_exit_status 'kernel: on .*cannot learn the exit status'
 	grep -q fs.no_kcmp "$work/client.log" || fail "no warning of kcmp"
-	follow_advice 1 no_exit_status status "$work/client" | grep 'cannot learn the exit status'
+	advised_status_names 1 no_exit_status 'cannot learn the exit status' "$work/client"
 	for problem in unseen_callers no_descendants; do
 		expect_status 7 follow_advice 1 "$problem" 'lock run' "$work/client" "hidden -- flock -n -E 7 '$(lock 1 hidden)' true"
 	done
