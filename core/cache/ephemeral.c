@@ -184,6 +184,9 @@ static void create(struct maker *m)
 		.attr = {m->attr.mode, m->attr.uid, m->attr.gid, .ttl_ms = m->attr.ttl_ms}};
 	const struct state *s = m->node->state;
 
+	if ((m->attr.maker.owner & CORE_MAKER_LEASED) != 0 && m->node->now_ms >= m->renewed_to_ms) {
+		return; /* its client may have died during the outage: wait for a renewal */
+	}
 	if (state_value(s, req.dir) != NULL && state_name(s, req.dir, req.name) == NULL) {
 		m->op = core_cache_create(core_of_node(m->node), &req, on_created, m);
 	}

@@ -68,7 +68,7 @@ void makers_inherit(struct node *n, const Wire__SavedMaker *w)
 	}
 	m = maker_get(n, w->attr->maker_owner, w->file);
 	m->made = w->made;
-	m->until_ms = w->until_ms;
+	m->until_ms = m->renewed_to_ms = w->until_ms;
 	m->bearer = w->bearer;
 	m->reverted = w->reverted;
 	m->attr = value_attr_from_wire(w->attr);
@@ -267,7 +267,7 @@ bool core_ephemeral_renew(struct core *c, uint64_t owner, uint64_t lease_ms, uin
 	struct maker *m = maker_find(node_of_core(c), owner);
 
 	if (m != NULL) {
-		m->until_ms = m->node->now_ms + lease_ms;
+		m->until_ms = m->renewed_to_ms = m->node->now_ms + lease_ms;
 		m->bearer = bearer;
 		maker_save(m);
 		check_by(m->of, m->until_ms);

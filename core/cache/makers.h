@@ -29,6 +29,7 @@ struct maker {
 	uint64_t file;            /* the value that it has marked last, which may be gone */
 	uint64_t made;            /* a hidden value that is to take the place of `file`; 0: none */
 	uint64_t until_ms;        /* the end of its lease, with CORE_MAKER_LEASED */
+	uint64_t renewed_to_ms;   /* that end without the extensions after outages */
 	uint64_t bearer;          /* the HTTP token of that lease; 0: none */
 	struct core_cache_op *op; /* borrowed: waits for a line, or creates `made`; or NULL */
 	/* The copy. */

@@ -6,7 +6,8 @@
  * replaces a lost session before the cluster has ended that, as after an outage of the servers.
  * While the maker lives, the node makes the value again whenever its name is free or the value has
  * no living maker: after a silence, or after a later maker has ended. Only a removal while the node
- * of its mark has a session is final.
+ * of its mark has a session is final. An outage extends the lease of an HTTP client, so that its
+ * value stays. But once that lease would have ended, only a renewal brings a removed value back.
  *
  * The caller sets `pid` and `name` of the maker, and `owner`:
  *

@@ -155,6 +155,26 @@ static void a_lease_can_be_renewed_after_an_outage(void **state)
 	assert_value(w, "x", "-");
 }
 
+/* Otherwise an instance that has died during the outage is listed again. */
+static void only_a_renewal_brings_it_back_after_its_lease_has_run_out(void **state)
+{
+	struct world *w = *state;
+	const uint64_t leader = leader_of(w), id = follower(w);
+
+	(void)held(w, id, "here");
+	assert_true(core_ephemeral_renew(core_at(w, id), FIRST, 2 * TTL_MS, 0));
+	isolate(w, id);
+	pass(w, 3 * TTL_MS);
+	assert_null(x_at(w, leader));
+	heal(w);
+	pass(w, TTL_MS * 3 / 4);
+	assert_true(node_lives(node_at(w, id)));
+	assert_null(x_at(w, leader));
+	assert_true(core_ephemeral_renew(core_at(w, id), FIRST, 2 * TTL_MS, 0));
+	pass(w, SECOND_MS);
+	assert_value(w, "x", "here");
+}
+
 /* The session outlives the pause, and the first tick comes before any renewal is read. */
 static void a_lease_does_not_run_while_its_node_is_paused(void **state)
 {
@@ -605,6 +625,7 @@ int main(void)
 		cache_test(it_stays_unchanged_through_an_outage),
 		cache_test(it_goes_after_an_outage_in_which_its_maker_has_ended),
 		cache_test(a_lease_can_be_renewed_after_an_outage),
+		cache_test(only_a_renewal_brings_it_back_after_its_lease_has_run_out),
 		cache_test(a_lease_does_not_run_while_its_node_is_paused),
 		cache_test(a_pause_of_its_node_does_not_renew_a_lease),
 		cache_test(a_client_with_a_value_soon_leaves_a_server_without_a_leader),
