@@ -45,7 +45,8 @@ static void ask_replicas_of(struct redis *r, struct redis_link *master, struct r
 	LL_FOREACH_SAFE (master->replicas.all, replica, next) {
 		struct redis_link *l;
 
-		if (replica->failed_ms == 0 || !identity_addr_valid(replica->addr)) {
+		if ((replica->seen && replica->failed_ms == 0) ||
+			!identity_addr_valid(replica->addr)) {
 			continue;
 		}
 		l = link_to(r, unused, replica->addr);

@@ -159,6 +159,22 @@ a_failover_that_loses_a_job_is_reported() {
 	appears 1 store_missing "store: on node 1, .*: $ADDRESS:$base has become the master without the last writes"
 }
 
+# The status advises to shut a failing replica down, so it must not name the only living server as one.
+a_promoted_replica_is_not_named_as_a_failing_one() {
+	begin_anew
+	serve 1 "bind 127.0.0.1 $ADDRESS"
+	LATE=2 set_up add_replica "redis://$ADDRESS:$base"
+	drop redis1
+	redis 2 replicaof no one
+	redis 2 config set bind "127.0.0.2 $ADDRESS"
+	appears 1 store_unreplicated "store: on node 1, .*: the master is $ADDRESS:$base"
+	push "$(printf %05000d 0)"
+	wait_until 10 bypassed_is -ge 5000
+	serve 3 "replicaof 127.0.0.2 $base"
+	no_job_is_lost 2
+	goes 1 store_unreplicated
+}
+
 # Without a replica, the offset of Redis 7.0 stands still. store_unsafe shows that the node has checked the server again.
 a_demotion_that_is_taken_back_is_no_loss() {
 	begin_anew
@@ -177,5 +193,6 @@ run_cases \
 	in_a_redis_cluster \
 	behind_one_address \
 	a_failover_that_loses_a_job_is_reported \
+	a_promoted_replica_is_not_named_as_a_failing_one \
 	a_demotion_that_is_taken_back_is_no_loss \
 	dead_replicas_do_not_keep_the_bytes_out_of_redis
