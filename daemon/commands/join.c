@@ -259,12 +259,31 @@ static void join_as_node(const struct ctl *ctl, const char *host, const char *to
 	client_free(c);
 }
 
+static bool runs_with_other_token(const struct places *p, const struct client_token *token)
+{
+	struct client_token former;
+	char ignored[512];
+
+	return access(p->socket, F_OK) == 0 &&
+	       client_token_load(p->client_token, &former, ignored, sizeof ignored) == 0 &&
+	       former.id != token->id;
+}
+
+static void warn_of_old_rights(const struct places *p)
+{
+	(void)fprintf(stderr,
+		"coordctl: the running coordd may keep the rights of its old token until you "
+		"revoke that token, or run: coordctl --cluster %s restart\n",
+		p->mount);
+}
+
 /* A client that runs reads the new token when it next connects, but addresses only at its start. */
 static void join_as_client(const struct ctl *ctl, const char *servers, const char *token)
 {
 	const struct places places = places_of(ctl->name);
 	struct client_token parsed;
 	const char *wrong = client_token_parse(token, &parsed);
+	bool keeps_rights;
 
 	if (wrong != NULL) {
 		ctl_fail(CTL_FAILED, "%s", wrong);
@@ -275,8 +294,12 @@ static void join_as_client(const struct ctl *ctl, const char *servers, const cha
 	} else if (!token_check(&places, servers, &parsed)) {
 		machine_stop_stranded_client(&places);
 	}
+	keeps_rights = runs_with_other_token(&places, &parsed);
 	machine_make_client(&places, servers, token);
 	machine_start(&places);
+	if (keeps_rights) {
+		warn_of_old_rights(&places);
+	}
 	if (ctl->json) {
 		(void)puts("{\"client\":true}");
 		return;

@@ -38,7 +38,18 @@ refused 2 "--name needs --client" coordctl join --name b "$server" "$token"
 refused 2 "letters, digits" coordctl join --client --name ../b "$server" "$token"
 refused 125 "no cluster of the name b" coordctl --cluster b status
 coordctl join --client --name b "$server" "$token" | grep /mnt/coord-b
-coordctl join --client --name b "$server" "$token" # can be repeated
+coordctl join --client --name b "$server" "$token" 2>/run/said.log # can be repeated
+[ ! -s /run/said.log ]
+
+# change_token TOKEN: the command that `join` advises makes the running client use it.
+change_token() {
+	coordctl join --client --name b "$server" "$1" 2>/run/said.log
+	sh -ec "$(grep -o 'coordctl --cluster .* restart$' /run/said.log)"
+}
+
+change_token "$("${far[@]}" --json token --client --name narrow --allow read:cache/ | jq -r .token)"
+refused 125 "no rule" coordctl --cluster b queue push other job
+change_token "$token"
 
 # correct_address NAME: the client runs with an address at which no server listens.
 correct_address() {
