@@ -208,6 +208,13 @@ static void try_address(const char *addr)
 		ctl_fail(
 			CTL_FAILED, "%s: --address HOST:PORT chooses another address or port", err);
 	}
+	if (listen_is_local(rc) && !identity_addr_local(addr)) {
+		(void)fprintf(stderr,
+			"coordctl: warning: other machines cannot reach %s, as that is a local "
+			"address here. Give the name this machine's real address in /etc/hosts, "
+			"and restart coordd\n",
+			addr);
+	}
 	(void)close(rc); /* nobody has connected yet */
 }
 

@@ -198,6 +198,18 @@ static bool is_routable(const struct addrinfo *a)
 	       IN_LOOPBACKNET;
 }
 
+bool listen_is_local(int fd)
+{
+	struct sockaddr_storage addr = {0};
+	struct addrinfo a = {.ai_addr = (struct sockaddr *)&addr, .ai_addrlen = sizeof addr};
+
+	if (getsockname(fd, a.ai_addr, &a.ai_addrlen) < 0) {
+		return false;
+	}
+	a.ai_family = addr.ss_family;
+	return !is_routable(&a);
+}
+
 /* Does the list have a routable address of this machine in that family? */
 static bool has_own(const struct addrinfo *list, int family)
 {

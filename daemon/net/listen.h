@@ -4,6 +4,7 @@
 #ifndef COORDFS_DAEMON_NET_LISTEN_H
 #define COORDFS_DAEMON_NET_LISTEN_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <sys/socket.h>
 
@@ -26,6 +27,8 @@ int listen_choose(const char *addr, char *ret_addr, size_t size, char *err, size
 int listen_choose_given(const char *addr, char *ret_addr, size_t size, char *err, size_t err_size);
 /* At start-up: block until the address resolves, for a minute at most. */
 void listen_await_name(const char *addr);
+/* Is the TCP socket bound to an address that other machines cannot reach? */
+bool listen_is_local(int fd);
 int listen_at(const struct sockaddr *addr, socklen_t len);
 
 /* --- sockets that stay open for the next process (daemon/supervision/restart.h) --------------- */

@@ -86,7 +86,10 @@ init_works_under_any_prefix() {
 		mkdir -p /etc/coordfs
 		mount -t tmpfs none /etc/coordfs
 		echo "COORDD_OPTIONS=--ttl 7s" >/etc/coordfs/options
-		"$2/bin/coordctl" init --address 127.0.0.1 --ttl 15s >"$1/said" 2>&1
+		echo "127.0.0.1 hidden" >"$1/hosts"
+		mount --bind "$1/hosts" /etc/hosts
+		"$2/bin/coordctl" init --address hidden --ttl 15s >"$1/said" 2>&1
+		grep "other machines cannot reach hidden:7101" "$1/said"
 		grep "The token is valid for 15s" "$1/said"
 		grep "To set the TTL of the node, put .* into /etc/coordfs/options" "$1/said"
 		jq -e ".sessions[0].ttl_ms == 7000" /mnt/coord/status/sessions

@@ -31,7 +31,8 @@ far=(nsenter -m -t $! coordctl --socket /run/far/http.sock)
 until "${far[@]}" queue push where far; do kill -0 $! && sleep 0.05; done
 read -r _ _ _ server token < <("${far[@]}" token --client)
 
-coordctl init --address 127.0.0.1
+coordctl init --address 127.0.0.1 2>/run/said.log
+if grep "cannot reach" /run/said.log; then exit 1; fi
 coordctl queue push where near
 refused 125 "use --name" coordctl join --client "$server" "$token"
 refused 2 "--name needs --client" coordctl join --name b "$server" "$token"
