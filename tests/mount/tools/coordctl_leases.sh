@@ -296,7 +296,7 @@ on_server() {
 		# shellcheck disable=SC2317
 		sleep() { command sleep "0.$1"; }
 		export -f hostname systemctl sleep
-		COORDFS_SOCKET=$cluster/node$1/http.sock bash -e -c "$(recipe "$2" | sed "s|http://127.0.0.1:8081|$(url "$1")|")"
+		COORDFS_SOCKET=$cluster/node$1/http.sock bash -e -c "$(recipe "$2" | sed "s|/var/lib/coordfs/|$cluster/node$1/|")"
 	)
 }
 
