@@ -333,9 +333,11 @@ static int restore_files(const struct ctl *ctl)
 			"docs/reference/backups.md#with-redis. All else is in %s",
 			ctl->to);
 	}
-	(void)printf(ctl->json ? "{\"values\":%llu,\"jobs\":%llu}\n"
-			       : "the backup is intact. Values: %llu, jobs: %llu\n",
-		(unsigned long long)t.values, (unsigned long long)t.jobs);
+	(void)printf(ctl->json
+			     ? "{\"index\":%llu,\"values\":%llu,\"jobs\":%llu}\n"
+			     : "the backup is intact, up to entry %llu. Values: %llu, jobs: %llu\n",
+		(unsigned long long)t.index, (unsigned long long)t.values,
+		(unsigned long long)t.jobs);
 	return CTL_OK;
 }
 

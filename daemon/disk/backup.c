@@ -154,10 +154,9 @@ static void end_holders(struct state *s)
 }
 
 int backup_load(const char *file, struct backup_backlog *backlog, struct state **ret_state,
-	struct snap_err err)
+	struct snap_id *ret_id, struct snap_err err)
 {
-	struct snap_id id;
-	const int rc = load(file, backlog, ret_state, &id, err);
+	const int rc = load(file, backlog, ret_state, ret_id, err);
 
 	if (rc == 0) {
 		end_holders(*ret_state);

@@ -39,7 +39,7 @@ int backup_check(const char *file, struct snap_id *ret_id, char *err, size_t err
 /* Reads the whole file into a state with the values and messages that a restore would bring back.
  */
 int backup_load(const char *file, struct backup_backlog *backlog, struct state **ret_state,
-	struct snap_err err);
+	struct snap_id *ret_id, struct snap_err err);
 /* Writes a backup of the directory of a stopped node to `file`, and syncs it. Damaged messages are
  * an error, unless there is a `salvage`. */
 int backup_of_dir(const char *dir, const char *file, const struct backup_salvage *salvage,

@@ -66,13 +66,15 @@ static int extract(struct extraction *x, const char *file, const char *dir, stru
 {
 	struct backup_backlog backlog = {0};
 	struct state *s = NULL;
+	struct snap_id id;
 	int rc = backup_backlog_init(&backlog, dir, err);
 
 	if (rc == 0) {
-		rc = backup_load(file, &backlog, &s, err);
+		rc = backup_load(file, &backlog, &s, &id, err);
 	}
 	if (rc == 0) {
 		x->state = s;
+		x->totals.index = id.index;
 		x->backlog = backlog.backlog;
 		write_folder(x, "cache", value_files_write);
 		write_folder(x, "queues", job_files_write);
