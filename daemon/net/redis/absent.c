@@ -43,9 +43,11 @@ static void ask_replicas_of(struct redis *r, struct redis_link *master, struct r
 	struct redis_replica *replica, *next;
 
 	LL_FOREACH_SAFE (master->replicas.all, replica, next) {
+		/* No master lists itself, although behind NAT it may list its own address. */
+		const bool may_be_master = strcmp(replica->listed_by, master->run_id) != 0;
 		struct redis_link *l;
 
-		if ((replica->seen && replica->failed_ms == 0) ||
+		if ((!may_be_master && replica->failed_ms == 0) ||
 			!identity_addr_valid(replica->addr)) {
 			continue;
 		}
@@ -56,7 +58,7 @@ static void ask_replicas_of(struct redis *r, struct redis_link *master, struct r
 		}
 		if (l->run_id[0] == '\0' || strcmp(l->run_id, master->run_id) != 0) {
 			replica->failed_ms = uv_now(r->loop);
-		} else if (!replica->seen) {
+		} else if (may_be_master) {
 			redis_replicas_remove(&master->replicas, replica);
 		}
 	}

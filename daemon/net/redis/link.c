@@ -375,9 +375,9 @@ void redis_link_ask_memory(struct redis_link *l)
 static void on_server(void *arg, const redisReply *reply)
 {
 	struct redis_link *l = arg;
+	const char *id = reply != NULL ? redis_info_field(reply, "run_id") : "";
 
-	(void)snprintf(l->run_id, sizeof l->run_id, "%.40s",
-		reply != NULL ? redis_info_field(reply, "run_id") : "");
+	(void)snprintf(l->run_id, sizeof l->run_id, "%.*s", (int)strcspn(id, " \r\n"), id);
 }
 
 static struct redis_stream_id stream_in(const redisReply *info, const char *field)
@@ -440,7 +440,7 @@ static const char *wrong_role(const struct redis_link *l, const redisReply *repl
 
 static void take_replicas(struct redis_link *l, const redisReply *role)
 {
-	const bool died = redis_replicas_update(&l->replicas, role, uv_now(l->loop));
+	const bool died = redis_replicas_update(&l->replicas, role, l->run_id, uv_now(l->loop));
 
 	l->paired = l->paired || l->replicas.all != NULL;
 	if (!l->replicas.follow) {

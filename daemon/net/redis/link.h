@@ -96,7 +96,7 @@ struct redis_link {
 	bool replica;        /* its ROLE is not master: it takes no writes */
 	bool shows_settings; /* it has answered CONFIG GET, so it is asked again */
 	bool unsafe;         /* by these settings, a crash loses acknowledged data */
-	char run_id[41];     /* of the server's process; "": unknown */
+	char run_id[REDIS_RUN_ID_BYTES];
 	/* The server has had a replica. That one may take over at any time, so a put must reach the
 	 * replicas before it is acknowledged. */
 	bool paired;

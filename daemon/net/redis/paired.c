@@ -2,8 +2,8 @@
  * paired.c - remembers across restarts which masters have had replicas, and which ones.
  *
  * A master whose replica has taken over looks like one that never had it. DIR/redis-replicated has
- * a line "MASTER" for each, and a line "MASTER REPLICA" for each of its replicas. The operator
- * removes the file to accept the copies that are left.
+ * a line "MASTER" for each, and a line "MASTER REPLICA LISTED_BY" for each of its replicas. The
+ * operator removes the file to accept the copies that are left.
  */
 #include <limits.h>
 #include <utlist.h>
@@ -19,6 +19,18 @@ static void add_line(struct wire_buf *text, const char *line)
 {
 	wire_buf_append(text, line, strlen(line));
 	wire_buf_append(text, "\n", 1);
+}
+
+/* ROLE tells the rest. */
+static void add_replica(struct redis_replicas *set, const char *text)
+{
+	const size_t len = strcspn(text, " ");
+	struct redis_replica *r =
+		redis_replicas_add(set, FORMAT(RAFT_ADDR_MAX, "%.*s", (int)len, text));
+
+	if (text[len] == ' ') {
+		(void)snprintf(r->listed_by, sizeof r->listed_by, "%s", text + len + 1);
+	}
 }
 
 /* Append the lines of other masters to `others`, and add the replicas of `addr` to `set`. Does the
@@ -42,7 +54,7 @@ static bool read_file(const struct redis *r, const char *addr, struct wire_buf *
 		} else if (strncmp(line, addr, len) != 0 || line[len] != ' ') {
 			add_line(others, line);
 		} else if (set != NULL) {
-			(void)redis_replicas_add(set, line + len + 1); /* ROLE tells the rest */
+			add_replica(set, line + len + 1);
 		}
 	}
 	return found;
@@ -69,7 +81,8 @@ void redis_paired_save(const struct redis *r, struct redis_link *l)
 	(void)read_file(r, l->addr, &text, NULL); /* its lines are replaced */
 	add_line(&text, l->addr);
 	LL_FOREACH (l->replicas.all, replica) {
-		add_line(&text, FORMAT(2 * sizeof l->addr, "%s %s", l->addr, replica->addr));
+		add_line(&text, FORMAT(2 * sizeof l->addr + REDIS_RUN_ID_BYTES, "%s %s %s", l->addr,
+					replica->addr, replica->listed_by));
 	}
 	wire_buf_append(&text, "", 1);
 	l->replicas.recorded =

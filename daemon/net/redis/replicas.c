@@ -43,7 +43,8 @@ static struct redis_replica *find_unlisted(
 	return best;
 }
 
-static void take_listed(struct redis_replicas *set, const redisReply *entry, uint64_t now_ms)
+static void take_listed(
+	struct redis_replicas *set, const redisReply *entry, const char *run_id, uint64_t now_ms)
 {
 	char addr[RAFT_ADDR_MAX];
 	const uint64_t offset = redis_replica_parse(entry, addr);
@@ -57,7 +58,11 @@ static void take_listed(struct redis_replicas *set, const redisReply *entry, uin
 		r->stuck_ms = now_ms;
 	}
 	r->offset = offset;
-	r->listed = r->seen = true;
+	r->listed = true;
+	if (strcmp(r->listed_by, run_id) != 0) {
+		(void)snprintf(r->listed_by, sizeof r->listed_by, "%s", run_id);
+		set->recorded = false;
+	}
 }
 
 static bool follows(const struct redis_replica *r, uint64_t now_ms)
@@ -107,7 +112,8 @@ static void sum_up(struct redis_replicas *set, uint64_t now_ms)
 	set->follow = following > 0 && following == set->needed;
 }
 
-bool redis_replicas_update(struct redis_replicas *set, const redisReply *role, uint64_t now_ms)
+bool redis_replicas_update(
+	struct redis_replicas *set, const redisReply *role, const char *run_id, uint64_t now_ms)
 {
 	const redisReply *list = role->element[2];
 	struct redis_replica *r;
@@ -118,7 +124,7 @@ bool redis_replicas_update(struct redis_replicas *set, const redisReply *role, u
 		r->listed = false;
 	}
 	for (size_t i = 0; i < list->elements; i++) {
-		take_listed(set, list->element[i], now_ms);
+		take_listed(set, list->element[i], run_id, now_ms);
 	}
 	died = find_dead(set, now_ms);
 	sum_up(set, now_ms);
@@ -142,7 +148,6 @@ void redis_replicas_doubt(struct redis_replicas *set)
 
 	LL_FOREACH (set->all, r) {
 		r->failed_ms = 0;
-		r->seen = false;
 	}
 }
 

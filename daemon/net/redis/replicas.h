@@ -18,12 +18,13 @@
 
 #define REPLICA_STUCK_MS 2000 /* a replica reports its offset once a second */
 #define REPLICA_DEAD_MS 15000 /* Sentinels demote the old master after about 11 s */
+#define REDIS_RUN_ID_BYTES 41 /* names the process of a server; "": unknown */
 
 struct redis_replica {
-	char addr[RAFT_ADDR_MAX]; /* several may have the same one, behind NAT */
-	uint64_t offset;          /* that it has confirmed */
-	bool listed;              /* by the master's last answer to ROLE */
-	bool seen; /* listed since redis_replicas_doubt(): it is not the master itself */
+	char addr[RAFT_ADDR_MAX];           /* several may have the same one, behind NAT */
+	uint64_t offset;                    /* that it has confirmed */
+	bool listed;                        /* by the master's last answer to ROLE */
+	char listed_by[REDIS_RUN_ID_BYTES]; /* the last master that has listed it */
 	bool dead;
 	uint64_t stuck_ms;  /* since when it is behind and at this offset; 0: it is not */
 	uint64_t failed_ms; /* the beginning of REPLICA_DEAD_MS; 0: they do not pass */
@@ -43,7 +44,8 @@ struct redis_replicas {
 struct redis_replica *redis_replicas_add(struct redis_replicas *set, const char *addr);
 void redis_replicas_remove(struct redis_replicas *set, struct redis_replica *replica);
 /* Take a master's answer to ROLE, which has three elements. true: a replica is dead from now on. */
-bool redis_replicas_update(struct redis_replicas *set, const redisReply *role, uint64_t now_ms);
+bool redis_replicas_update(
+	struct redis_replicas *set, const redisReply *role, const char *run_id, uint64_t now_ms);
 /* The first one that fails, and is not dead yet. NULL: none. */
 const struct redis_replica *redis_replicas_failing(
 	const struct redis_replicas *set, uint64_t now_ms);

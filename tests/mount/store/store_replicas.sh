@@ -126,6 +126,22 @@ behind_one_address() {
 	goes 1 store_unreplicated
 }
 
+# Behind NAT, the address of a replica can lead to its master. That must not pass for a finished failover.
+a_replica_with_the_address_of_its_master_is_not_forgotten() {
+	begin_anew
+	serve 1
+	serve 2 "replicaof 127.0.0.1 $base"
+	serve 3 "replicaof 127.0.0.1 $base" "replica-announce-ip 127.0.0.1"
+	wait_until 20 role_has 2 connected
+	wait_until 20 role_has 3 connected
+	node_up "redis://127.0.0.1:$base"
+	wait_until 20 takes_jobs 1
+	mc down
+	redis 3 replicaof no one
+	mc up
+	appears 1 store_unreplicated "store: on node 1, .*: the replica 127.0.0.1:$base of the master"
+}
+
 # One replica is frozen, and an additional one is killed.
 dead_replicas_do_not_keep_the_bytes_out_of_redis() {
 	LATE=$((LATE + 1))
@@ -194,5 +210,6 @@ run_cases \
 	behind_one_address \
 	a_failover_that_loses_a_job_is_reported \
 	a_promoted_replica_is_not_named_as_a_failing_one \
+	a_replica_with_the_address_of_its_master_is_not_forgotten \
 	a_demotion_that_is_taken_back_is_no_loss \
 	dead_replicas_do_not_keep_the_bytes_out_of_redis

@@ -61,7 +61,7 @@ static void take_step(struct redis_replicas *set, const struct step *s)
 		feed(reader, FORMAT(64, "*3\r\n$1\r\n%c\r\n$1\r\n1\r\n$1\r\n%c\r\n", at[0], at[1]));
 	}
 	assert_int_equal(redisReaderGetReply(reader, &role), REDIS_OK);
-	(void)redis_replicas_update(set, role, s->second * 1000); /* `needed` shows a death */
+	(void)redis_replicas_update(set, role, "", s->second * 1000); /* `needed` shows a death */
 	freeReplyObject(role);
 	redisReaderFree(reader);
 }
