@@ -140,11 +140,18 @@ static bool token_allows(const struct node *n, const struct maker *m)
 	return t != NULL && may_write(n, t, state_value(n->state, m->file));
 }
 
+/* The value cannot be made again here. Only its client knows the path, and can hold it anew. */
+static bool has_lost_directory(const struct node *n, const struct maker *m)
+{
+	return state_value(n->state, m->file) == NULL && state_value(n->state, m->dir) == NULL;
+}
+
 /* The mount ends its makers itself, unless it has died or was killed in between. */
 static bool has_ended(const struct node *n, const struct maker *m)
 {
 	if ((m->attr.maker.owner & CORE_MAKER_LEASED) != 0) {
-		return n->now_ms >= m->until_ms || (m->bearer != 0 && !token_allows(n, m));
+		return n->now_ms >= m->until_ms || has_lost_directory(n, m) ||
+		       (m->bearer != 0 && !token_allows(n, m));
 	}
 	return n->listener.cache_has_writer == NULL ||
 	       !n->listener.cache_has_writer(n->listener.ctx, m->file);

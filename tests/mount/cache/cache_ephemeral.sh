@@ -405,6 +405,16 @@ coordctl_writes_it_again_after_a_stop_of_coordd() {
 	is_alive job
 }
 
+coordctl_writes_it_again_if_its_directory_goes_while_its_machine_is_silent() {
+	coordctl value run emptied/here text -- sleep 1000 &
+	wait_until 10 reads 2 emptied/here text
+	mc pause 1
+	wait_until 30 is_missing 2 emptied/here
+	rmdir "$(value 2 emptied)"
+	mc resume 1
+	wait_until 30 reads 2 emptied/here text
+}
+
 its_own_machine_hears_of_it() {
 	command -v inotifywait || skip "no inotifywait"
 	in_new_dir
@@ -485,6 +495,7 @@ run_cases \
 	coordctl_keeps_it_only_while_the_check_succeeds \
 	a_check_that_hangs_fails_and_is_killed \
 	coordctl_writes_it_again_after_a_stop_of_coordd \
+	coordctl_writes_it_again_if_its_directory_goes_while_its_machine_is_silent \
 	its_own_machine_hears_of_it \
 	a_file_that_is_moved_onto_it_is_permanent \
 	it_stays_through_an_outage_of_the_servers \
