@@ -156,6 +156,8 @@ int ctl_init(const struct ctl *ctl)
 	const struct places places = places_of(NULL);
 	struct client *c = client_new(MACHINE_SOCKET);
 	CLEANUP(freep) char *secret = NULL;
+	char addr[RAFT_ADDR_MAX];
+	uint64_t id;
 
 	if (ctl->cluster != NULL) {
 		ctl_usage("--cluster does not go with init: a machine can be a node of only one "
@@ -181,6 +183,8 @@ int ctl_init(const struct ctl *ctl)
 	}
 	machine_start(&places);
 	check_address(c, ctl->address, "If it has no data yet");
+	own_address(c, &id, addr, sizeof addr);
+	machine_warn_if_local(addr);
 	if (!ctl->json) {
 		print_node(ctl, c);
 		(void)printf("To add another machine, run this there. The token is valid for %s:\n",
@@ -227,6 +231,7 @@ static void join(const struct ctl *ctl, const char *through, const char *token)
 	machine_check_fuse();
 	machine_need(invite_accept(through, token, &secret, err, sizeof err), err);
 	machine_address(ctl->address, secret.from, addr, sizeof addr);
+	machine_warn_if_local(addr);
 	machine_keep_secret(secret.body);
 	machine_make_node(addr, through, secret.body, ctl->learner);
 	free(secret.body);

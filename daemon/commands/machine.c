@@ -208,14 +208,18 @@ static void try_address(const char *addr)
 		ctl_fail(
 			CTL_FAILED, "%s: --address HOST:PORT chooses another address or port", err);
 	}
-	if (listen_is_local(rc) && !identity_addr_local(addr)) {
+	(void)close(rc); /* nobody has connected yet */
+}
+
+void machine_warn_if_local(const char *addr)
+{
+	if (!identity_addr_local(addr) && listen_is_local(addr)) {
 		(void)fprintf(stderr,
 			"coordctl: warning: other machines cannot reach %s, as that is a local "
-			"address here. Give the name this machine's real address in /etc/hosts, "
-			"and restart coordd\n",
+			"address here. In /etc/hosts, replace the name's address with this "
+			"machine's real one, and restart coordd\n",
 			addr);
 	}
-	(void)close(rc); /* nobody has connected yet */
 }
 
 void machine_with_port(const char *given, char *ret_addr, size_t size)

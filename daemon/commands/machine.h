@@ -39,6 +39,9 @@ void machine_keep_secret(const char *secret);
  * is NULL, too: an address of this machine that others can reach. */
 void machine_address(const char *given, const char *host, char *ret_addr, size_t size);
 
+/* Only a warning: a cluster of one machine may have such a name. */
+void machine_warn_if_local(const char *addr);
+
 /* Adds the default port to an address without one. */
 void machine_with_port(const char *given, char *ret_addr, size_t size);
 

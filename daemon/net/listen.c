@@ -198,18 +198,6 @@ static bool is_routable(const struct addrinfo *a)
 	       IN_LOOPBACKNET;
 }
 
-bool listen_is_local(int fd)
-{
-	struct sockaddr_storage addr = {0};
-	struct addrinfo a = {.ai_addr = (struct sockaddr *)&addr, .ai_addrlen = sizeof addr};
-
-	if (getsockname(fd, a.ai_addr, &a.ai_addrlen) < 0) {
-		return false;
-	}
-	a.ai_family = addr.ss_family;
-	return !is_routable(&a);
-}
-
 /* Does the list have a routable address of this machine in that family? */
 static bool has_own(const struct addrinfo *list, int family)
 {
@@ -236,6 +224,32 @@ static const char *inherited_at_port(const char *addr)
 	return NULL;
 }
 
+/* NULL: this machine has none of the addresses. */
+static const struct addrinfo *first_own(const struct addrinfo *list)
+{
+	while (list != NULL && !is_own(list)) {
+		list = list->ai_next;
+	}
+	return list;
+}
+
+bool listen_is_local(const char *addr)
+{
+	struct addrinfo *list = NULL;
+	const struct addrinfo *a;
+	char host[RAFT_ADDR_MAX], ignored[1];
+	const char *port;
+	bool is_local;
+
+	if (find_addresses(addr, &list, host, sizeof host, &port, ignored, sizeof ignored) < 0) {
+		return false;
+	}
+	a = first_own(list);
+	is_local = a != NULL && !is_routable(a) && !is_of_installer(a);
+	freeaddrinfo(list);
+	return is_local;
+}
+
 static int choose(
 	const char *addr, bool is_given, char *ret_addr, size_t size, char *err, size_t err_size)
 {
@@ -254,8 +268,7 @@ static int choose(
 	if (rc < 0) {
 		return rc;
 	}
-	for (a = list; a != NULL && !is_own(a); a = a->ai_next) {
-	}
+	a = first_own(list);
 	if ((a == NULL && is_given) ||
 		(a != NULL && (!is_of_installer(a) || strcmp(host, "127.0.1.1") == 0))) {
 		(void)snprintf(ret_addr, size, "%s", addr);

@@ -25,10 +25,10 @@ int listen_choose(const char *addr, char *ret_addr, size_t size, char *err, size
 /* The same if the user has also asked to listen at `addr`: an address that this machine lacks is
  * kept, so that listen_open() fails. */
 int listen_choose_given(const char *addr, char *ret_addr, size_t size, char *err, size_t err_size);
+/* Does listen_choose() lead to an address that other machines cannot reach? */
+bool listen_is_local(const char *addr);
 /* At start-up: block until the address resolves, for a minute at most. */
 void listen_await_name(const char *addr);
-/* Is the TCP socket bound to an address that other machines cannot reach? */
-bool listen_is_local(int fd);
 int listen_at(const struct sockaddr *addr, socklen_t len);
 
 /* --- sockets that stay open for the next process (daemon/supervision/restart.h) --------------- */

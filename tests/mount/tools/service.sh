@@ -94,7 +94,8 @@ init_works_under_any_prefix() {
 		grep "To set the TTL of the node, put .* into /etc/coordfs/options" "$1/said"
 		jq -e ".sessions[0].ttl_ms == 7000" /mnt/coord/status/sessions
 		mkdir -p /run/systemd/system
-		PATH=$1/fake:$PATH "$2/bin/coordctl" init
+		PATH=$1/fake:$PATH "$2/bin/coordctl" init 2>"$1/said"
+		grep "other machines cannot reach hidden:7101" "$1/said"
 		grep -x -e "--quiet enable --now $2/lib/systemd/system/coordd.service" "$1/enabled"
 		if "$2/bin/coordd" --unprotect /mnt/coord; then exit 1; fi
 		umount /mnt/coord
