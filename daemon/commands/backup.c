@@ -330,14 +330,15 @@ static int restore_files(const struct ctl *ctl)
 	if (t.in_redis > 0) {
 		ctl_fail(CTL_FAILED,
 			"the backup is intact, but lacks the bytes that are in Redis: see "
-			"docs/reference/backups.md#with-redis. All else is in %s",
-			ctl->to);
+			"docs/reference/backups.md#with-redis. All else is in %s. "
+			"Term: %llu, entry: %llu",
+			ctl->to, (unsigned long long)t.term, (unsigned long long)t.index);
 	}
-	(void)printf(ctl->json
-			     ? "{\"index\":%llu,\"values\":%llu,\"jobs\":%llu}\n"
-			     : "the backup is intact, up to entry %llu. Values: %llu, jobs: %llu\n",
-		(unsigned long long)t.index, (unsigned long long)t.values,
-		(unsigned long long)t.jobs);
+	(void)printf(ctl->json ? "{\"term\":%llu,\"index\":%llu,\"values\":%llu,\"jobs\":%llu}\n"
+			       : "the backup is intact. "
+				 "Term: %llu, entry: %llu, values: %llu, jobs: %llu\n",
+		(unsigned long long)t.term, (unsigned long long)t.index,
+		(unsigned long long)t.values, (unsigned long long)t.jobs);
 	return CTL_OK;
 }
 

@@ -75,6 +75,7 @@ static int extract(struct extraction *x, const char *file, const char *dir, stru
 	if (rc == 0) {
 		x->state = s;
 		x->totals.index = id.index;
+		x->totals.term = id.term;
 		x->backlog = backlog.backlog;
 		write_folder(x, "cache", value_files_write);
 		write_folder(x, "queues", job_files_write);

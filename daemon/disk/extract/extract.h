@@ -14,7 +14,7 @@
 #include <stdint.h>
 
 struct extract_totals {
-	uint64_t index;        /* the last entry of the log that the backup has */
+	uint64_t index, term;  /* of the last entry of the log that the backup has */
 	uint64_t values, jobs; /* that were written; each name of a value counts */
 	uint64_t in_redis;     /* values and jobs whose bytes the backup lacks */
 	uint64_t errors;

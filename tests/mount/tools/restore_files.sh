@@ -48,7 +48,7 @@ values_come_back_with_modes_owners_and_links() {
 	back_up
 	listing "$tree/cache" >before
 	listing outside >untouched
-	ctl --json restore backup --to out | jq -e --slurpfile saved "$work/saved" '. == {index: $saved[0].index, values: 13, jobs: 0}'
+	ctl --json restore backup --to out | jq -e --slurpfile saved "$work/saved" '.term > 0 and del(.term) == {index: $saved[0].index, values: 13, jobs: 0}'
 	expect_equal "700 cache queues" "$(stat -c %a out) $(find out -mindepth 1 -maxdepth 1 -printf '%P\n' | sort | xargs)" "the directory"
 	listing out/cache | diff -a before -
 	listing outside | diff untouched -
@@ -103,7 +103,7 @@ jobs_come_back_in_order() {
 	before=$(stat -c '%n %a %u:%g' "$tree"/queues/*)
 	{ read -r _ && back_up; } <"$tree/queues/jobs"
 	rm "$tree"/queues/{jobs,empty}
-	ctl --json restore backup --to out | jq -e 'del(.index) == {values: 0, jobs: 204}'
+	ctl --json restore backup --to out | jq -e 'del(.term, .index) == {values: 0, jobs: 204}'
 	absent out/backlog
 	cp -a out/queues/* "$tree/queues/"
 	cmp expected "$tree/queues/jobs@peek"
