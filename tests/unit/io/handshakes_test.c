@@ -13,6 +13,7 @@
 #include "daemon/net/listen.h"
 #include "daemon/net/peers/handshakes.h"
 #include "daemon/net/peers/tls.h"
+#include "tests/unit/needs.h"
 
 #define STEPS ((size_t)HANDSHAKE_STEPS_PER_TURN)
 #define DIALLERS 40u
@@ -186,8 +187,22 @@ static void hellos_come_before_new_handshakes_and_take_turns_too(void **state)
 	assert_true(waits(2 * STEPS));
 }
 
+static bool kernel_has_pollrdhup(void)
+{
+	int ends[2];
+	bool has_it;
+
+	assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, ends), 0);
+	assert_int_equal(shutdown(ends[0], SHUT_WR), 0);
+	has_it = is_ready(ends[1], POLLRDHUP);
+	assert_int_equal(close(ends[0]), 0);
+	assert_int_equal(close(ends[1]), 0);
+	return has_it;
+}
+
 static void a_dialler_that_has_hung_up_costs_no_step(void **state)
 {
+	need(kernel_has_pollrdhup(), "POLLRDHUP");
 	dial(STEPS + 1, false);
 	channel_close(TAKE(w.diallers[0].channel));
 	AWAIT_POLLING(w.f, is_ready(w.diallers[0].server_fd, POLLRDHUP));
