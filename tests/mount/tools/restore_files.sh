@@ -127,6 +127,8 @@ delayed_jobs_and_those_of_several_lines_are_kept_apart() {
 	expect_equal later "$(cat "out/$(sed -n 's/.*@delayed.*too long: see //p' "$work/said")")" "the delayed job of the long name"
 	cmp <(printf 'a\nb\nc\nd') <(cat out/queues/jobs@whole/*)
 	cmp <(printf 'a\nb\nc\nd') <(cat out/queues/@*@whole/*)
+	ctl queue push again <out/queues/jobs@delayed
+	expect_equal later "$(cat "$tree/queues/again@peek")" "the delayed job, pushed again"
 }
 
 a_damaged_backup_leaves_nothing() {
