@@ -553,7 +553,8 @@ await_ready() {
 		if [ "$SECONDS" -ge "$next" ]; then
 			say "waiting for node ${rest[*]} ($SECONDS s)"
 			for i in "${rest[@]}"; do
-				if is_removed "$i"; then
+				# Without its pid, the node cannot be stopped yet.
+				if node_pid "$i" >/dev/null && is_removed "$i"; then
 					nodes_stop "$i"
 					die "node $i was removed from the cluster; remove $dir/node$i, and 'up' lets it join as a new one"
 				fi

@@ -233,6 +233,32 @@ a_removed_node_is_named_and_joins_again_without_its_directory() {
 	mc2 down
 }
 
+lines_above() { [ "$(grep -c "$2" "$1")" -gt "$3" ]; } # FILE PATTERN COUNT
+
+# A coordd writes its pid only after it has read its log, which takes seconds on a busy disk.
+a_removed_node_that_starts_slowly_is_stopped() {
+	local call
+	mkdir "$work/slow"
+	ln -s "$BUILD/coordctl" "$work/slow/"
+	install /dev/stdin "$work/slow/coordd" <<TEXT
+#!/bin/bash
+[[ \$* != *"$work/second/node2 "* ]] || while [ -e "$work/slow/hold" ]; do sleep 0.05; done
+exec "$COORDFS_COORDD" "\$@"
+TEXT
+	mc2 up --coordd "$work/slow/coordd"
+	remove 6
+	wait_until 20 node_is_dead 2
+	touch "$work/slow/hold"
+	mc2 up >"$work/said" 2>&1 &
+	call=$!
+	wait_until 20 lines_above "$work/said" 'waiting for node\|was removed' 1
+	rm "$work/slow/hold"
+	expect_status 1 wait "$call"
+	grep -F "node 2 was removed from the cluster" "$work/said"
+	expect_failure pgrep -f -- "--dir $work/second/node2 "
+	mc2 down
+}
+
 # held_port PORT: starts a process that listens at the port until the case ends.
 held_port() {
 	python3 -c "import socket, sys, time
@@ -328,6 +354,7 @@ run_cases \
 	two_first_calls_at_once_make_one_cluster \
 	a_grown_cluster_goes_down_and_comes_up \
 	a_removed_node_is_named_and_joins_again_without_its_directory \
+	a_removed_node_that_starts_slowly_is_stopped \
 	a_taken_port_leaves_the_choice_of_another \
 	further_clusters_find_ports_of_their_own \
 	a_call_may_be_killed_at_any_moment \
