@@ -13,8 +13,11 @@ QUIET_S=63 # nginx waits for 60 s, and HAProxy for 50 s
 TOKEN=a-token-for-the-proxies
 LEASE=$((10 * SLOW))s
 
-# No node dies here, and on a busy machine a TLS handshake can take longer than the manual allows.
+# No node dies here, and on a busy machine a TLS handshake can take longer than the manual allows. For HAProxy, the interval of the
+# health check is also its time limit.
 nginx-manual() { of_the_manual nginx "$@" | sed "s/connect_timeout 300ms/connect_timeout $((300 * SLOW))ms/"; }
+
+haproxy-manual() { of_the_manual haproxy "$@" | sed "s/inter 1s/inter ${SLOW}s/"; }
 
 start_proxies() { proxies_start $((port + 24)) 127.0.0.1:$((port + 16)) 127.0.0.1:$((port + 17)) 127.0.0.1:$((port + 18)); }
 
