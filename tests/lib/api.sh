@@ -36,7 +36,11 @@ answers() {
 	head -n -1 <<<"$answer" | jq -e "$filter" || fail "not $filter: $answer"
 }
 
-has_no_lease() { [ "$(api "$1" /raft/status | head -n 1 | jq .lease_ms)" = 0 ]; } # NODE
+# On client mounts, the port is that of a server, whose client has a lease of its own.
+has_no_lease() { # NODE
+	[ "$(api "$1" /raft/status | head -n 1 | jq .lease_ms)" = 0 ] &&
+		{ [ -z "${COORDFS_ON_CLIENTS:-}" ] || [ "$(raft "$1" .lease_ms)" = 0 ]; }
+}
 
 is_healthy() { [ "$(api "$1" /healthz | tail -n 1)" = 200 ]; } # NODE
 
