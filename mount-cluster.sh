@@ -428,6 +428,7 @@ comes_anyway() {
 		fi
 		sleep 0.1
 	done
+	say "warning: a coordd uses $dir/node$1, and this script cannot find its pid" >&2
 	return 1
 }
 
@@ -592,6 +593,7 @@ nodes_stop() {
 	local -A pids=()
 
 	for i in "$@"; do
+		node_pid "$i" >/dev/null || comes_anyway "$i" || continue
 		if pid=$(node_pid "$i"); then
 			pids[$i]=$pid
 			signal_pid TERM "$pid" "$i"

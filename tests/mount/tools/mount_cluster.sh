@@ -259,6 +259,19 @@ TEXT
 	mc2 down
 }
 
+# As after an `up` that was killed.
+down_stops_a_node_that_has_not_written_its_pid_yet() {
+	forget_second
+	mc2 up -n 1 "${second_ports[@]}"
+	mc2 stop 1
+	echo 0 3000 0 10 >"$work/load"
+	SLOW_LOAD=$work/load LD_PRELOAD=$TOOLS/mount_slow_load.so "$COORDFS_COORDD" --dir "$work/second/node1" \
+		--secret-file "$work/second/secret" --http off &
+	wait_until 10 grep -E "FLOCK .* $! " /proc/locks
+	mc2 down
+	is_gone $!
+}
+
 # held_port PORT: starts a process that listens at the port until the case ends.
 held_port() {
 	python3 -c "import socket, sys, time
@@ -355,6 +368,7 @@ run_cases \
 	a_grown_cluster_goes_down_and_comes_up \
 	a_removed_node_is_named_and_joins_again_without_its_directory \
 	a_removed_node_that_starts_slowly_is_stopped \
+	down_stops_a_node_that_has_not_written_its_pid_yet \
 	a_taken_port_leaves_the_choice_of_another \
 	further_clusters_find_ports_of_their_own \
 	a_call_may_be_killed_at_any_moment \
