@@ -23,6 +23,7 @@ ctl_sources = files(
   'cron/history.c',
   'cron/mail.c',
   'cron/notify.c',
+  'cron/outage.c',
   'cron/owner.c',
   'cron/plan/copies.c',
   'cron/plan/pairing.c',

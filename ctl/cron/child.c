@@ -50,6 +50,7 @@ void cron_need_answer(enum cron_stored stored)
 	if (stored == CRON_UNANSWERED) {
 		ctl_end(CTL_FAILED);
 	}
+	cron_note_answer();
 }
 
 void cron_say(const char *name, const char *fmt, ...)

@@ -369,6 +369,7 @@ static void await_version(
 		report(f->service, answer_message(&a), NULL);
 		ctl_fail(CTL_FAILED, "cache/%s: %s", ctl_text(asked, "key"), answer_message(&a));
 	}
+	cron_note_answer();
 	(void)snprintf(version, CRON_VERSION_BYTES, "%s",
 		a.status == 200 ? ctl_text(a.json, "version") : "0");
 }

@@ -24,6 +24,7 @@
 #define SIGN_OFF_MAX_S 3u /* otherwise the others notice the stop when the post ends */
 /* A task is the index of a job for its turn, that plus the number of jobs for its notifier, or: */
 #define FOLLOWER SIZE_MAX
+#define OUTAGE (SIZE_MAX - 1)
 
 struct timer {
 	uint64_t at_ms; /* ctl_now_ms(); UINT64_MAX: not set */
@@ -44,7 +45,7 @@ struct source {
 
 struct scheduler {
 	struct cron_service service;
-	struct timer follower;
+	struct timer follower, outage;
 	struct timer *timers;   /* owned: one for each other task */
 	struct child *children; /* owned */
 	size_t n_children, children_cap;
@@ -57,6 +58,9 @@ struct scheduler {
 
 static struct timer *timer_of(struct scheduler *s, size_t task)
 {
+	if (task == OUTAGE) {
+		return &s->outage;
+	}
 	return task == FOLLOWER ? &s->follower : &s->timers[task];
 }
 
@@ -71,6 +75,9 @@ static _Noreturn void be_child(const struct scheduler *s, pid_t parent, size_t t
 	signals_resume();
 	if (task == FOLLOWER) {
 		cron_follow(&s->service);
+	}
+	if (task == OUTAGE) {
+		cron_notify_of_outage(&s->service);
 	}
 	if (task >= s->service.tab.n_jobs) {
 		cron_notifier(&s->service, &s->service.tab.jobs[task - s->service.tab.n_jobs]);
@@ -121,7 +128,7 @@ static void has_ended(struct scheduler *s, const struct child *child, int status
 {
 	struct timer *t;
 
-	if (child->edition != s->service.edition) {
+	if (child->edition != s->service.edition && child->task != OUTAGE) {
 		return;
 	}
 	t = timer_of(s, child->task);
@@ -278,6 +285,9 @@ static void serve(struct scheduler *s)
 		if (now_ms >= s->look_ms) {
 			follow_file(s);
 		}
+		if (cron_outage_is_due()) {
+			(void)start_if_due(s, OUTAGE, now_ms); /* the next look comes back for it */
+		}
 		until_ms = start_if_due(s, FOLLOWER, now_ms);
 		until_ms = MIN(until_ms, s->look_ms);
 		for (size_t task = 0; task < 2 * s->service.tab.n_jobs; task++) {
@@ -408,6 +418,7 @@ int ctl_cron(const struct ctl *ctl)
 	signals_act_as_init();
 	ctl_await_socket(&own);
 	s.service.shared = ctl_shared(sizeof *s.service.shared);
+	cron_outage_init();
 	(void)ctl_need(pipe2(ends, O_CLOEXEC));
 	(void)fcntl(ends[0], F_SETFL, O_NONBLOCK); /* cannot fail */
 	s.wishes = ends[0];

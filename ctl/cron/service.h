@@ -6,7 +6,8 @@
  *    |   `- reporter   tells the user about the crontab, and about jobs without a line (notify.c)
  *    |- turn       one for each check of a job: runs it, or waits for the end of its run elsewhere
  *    |             (turn.c, command.c)
- *    `- notifier   tells the user about a job (notify.c)
+ *    |- notifier   tells the user about a job (notify.c)
+ *    `- outage     tells the user that the cluster has not answered for long (outage.c)
  *
  * Only the children talk to the cluster, so nothing delays the times of other jobs. They tell the
  * first process when to check a job again.
@@ -85,6 +86,16 @@ bool cron_may_use_name(
 _Noreturn void cron_follow(const struct cron_service *v);
 /* Tell the other machines that this one has stopped. */
 void cron_sign_off(const struct cron_service *v);
+
+/* --- outage.c -------------------------------------------------------------------------- */
+
+/* Call this before the first child is started. */
+void cron_outage_init(void);
+/* The cluster has answered. */
+void cron_note_answer(void);
+/* Is an outage to be notified now? */
+bool cron_outage_is_due(void);
+_Noreturn void cron_notify_of_outage(const struct cron_service *v);
 
 /* --- turn.c ---------------------------------------------------------------------------- */
 

@@ -3,7 +3,7 @@
  *
  * WRONG_CLOCK names a symbolic link, whose target is the number of seconds that the clock is ahead.
  * The link is read at each call, so a test can make the clock jump. libfaketime does the same, but
- * hangs in a program with clang's AddressSanitizer.
+ * hangs in a program with clang's AddressSanitizer. WRONG_UPTIME is the same for CLOCK_MONOTONIC.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -13,9 +13,9 @@
 #include <time.h>
 #include <unistd.h>
 
-static long ahead_s(void)
+static long ahead_s(const char *variable)
 {
-	const char *link = getenv("WRONG_CLOCK");
+	const char *link = getenv(variable);
 	const int error = errno;
 	char text[24] = "";
 	long seconds = 0;
@@ -32,7 +32,9 @@ int clock_gettime(clockid_t id, struct timespec *ret_now)
 	const long rc = syscall(SYS_clock_gettime, id, ret_now);
 
 	if (rc == 0 && (id == CLOCK_REALTIME || id == CLOCK_REALTIME_COARSE)) {
-		ret_now->tv_sec += ahead_s();
+		ret_now->tv_sec += ahead_s("WRONG_CLOCK");
+	} else if (rc == 0 && id == CLOCK_MONOTONIC) {
+		ret_now->tv_sec += ahead_s("WRONG_UPTIME");
 	}
 	return (int)rc;
 }
@@ -41,7 +43,7 @@ int gettimeofday(struct timeval *ret_now, void *zone)
 {
 	const long rc = syscall(SYS_gettimeofday, ret_now, zone);
 
-	ret_now->tv_sec += ahead_s();
+	ret_now->tv_sec += ahead_s("WRONG_CLOCK");
 	return (int)rc;
 }
 
