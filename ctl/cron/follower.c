@@ -34,7 +34,8 @@ struct follower {
 static struct cron_copy copy_of(const struct cron_service *v)
 {
 	return (struct cron_copy){&v->tab, v->path, v->host, v->copy, v->refusal, v->version,
-		.user = client_is_url(v->ctl->socket) ? UINT32_MAX : geteuid()};
+		.user = client_is_url(v->ctl->socket) ? UINT32_MAX : geteuid(),
+		.written = v->written};
 }
 
 static void post_copy(const struct cron_copy *copy, struct client *c, bool is_running)
@@ -184,6 +185,7 @@ static void take_steps(struct follower *f, struct cron_step *ret_last)
 {
 	for (;; cron_step_fini(ret_last)) {
 		f->view.now = cron_now();
+		f->view.restored = cron_restored();
 		cron_plan(&f->copy, &f->view, ret_last);
 		CRON_EACH (name, ret_last->reads) {
 			read_value(f, name->string);
@@ -287,6 +289,8 @@ static uint64_t run_round(struct follower *f)
 		report(f->service, step.obstacle, step.unattended);
 		ctl_end(CTL_FAILED);
 	}
+	f->service->shared->unsent_ms = 0;
+	f->copy.unsent = 0;
 	start_reporter(f, &step);
 	is_stuck = !step.is_current || step.obstacle[0] != '\0';
 	f->view.is_first = false;
@@ -393,8 +397,9 @@ void cron_follow(const struct cron_service *v)
 		v, client_new(v->ctl->socket), .copy = copy_of(v), .view.is_first = true};
 	char version[CRON_VERSION_BYTES] = "", seen[CRON_VERSION_BYTES] = "";
 	int64_t offset_ms = learn_time(f.client), now_ms;
-	const uint64_t restored_ms = cluster_time_restored_ms();
+	const uint64_t restored_ms = cluster_time_restored_ms(), unsent_ms = v->shared->unsent_ms;
 
+	f.copy.unsent = unsent_ms != 0 ? ((int64_t)unsent_ms + offset_ms) / 1000 : 0;
 	(void)snprintf(f.changes, sizeof f.changes, "%s" CRON_CHANGES, v->tab.prefix);
 	if (v->tab.prefix[0] != '\0') {
 		need_name(&f);

@@ -216,7 +216,11 @@ static void use_crontab(struct scheduler *s, const struct crontab *tab)
 	restart_follower(s);
 	crontab_fini(&v->tab);
 	v->tab = *tab;
+	v->written = v->edition == 0 ? s->read.file.st_ctime : time(NULL);
 	v->version = cron_version_of(tab);
+	if (v->shared->unsent_ms == 0) {
+		v->shared->unsent_ms = ctl_now_ms();
+	}
 	v->refusal[0] = '\0';
 	name_copy(v, tab);
 	v->shared->edition = ++v->edition;

@@ -30,6 +30,7 @@ struct cron_shared {
 	atomic_bool is_name_refused;
 	atomic_uint notified;       /* the hash of the obstacle that the user has been told; or 0 */
 	_Atomic uint64_t report_ms; /* ctl_now_ms() before which a failed report is not repeated */
+	_Atomic uint64_t unsent_ms; /* cron_copy.unsent, as of ctl_now_ms() */
 };
 
 /* One write(2) to the pipe, so it arrives whole. */
@@ -47,6 +48,7 @@ struct cron_service {
 	char copy[CRONTAB_NAME_MAX + CRON_HOST_MAX +
 		  16]; /* the prefix, and MACHINE-HASH of the path */
 	struct crontab tab;
+	int64_t written;                     /* when it was deployed, as far as is known */
 	uint32_t version;                    /* see cron_version_of() */
 	char refusal[CRONTAB_ERROR_MAX + 1]; /* why the file's last edit does not count; or "" */
 	unsigned edition;                    /* counts the readings of the crontab */

@@ -54,6 +54,21 @@ static bool note_orphaned(const struct planner *p)
 	return since != 0 && p->view->now - since >= CRON_RESTART_S;
 }
 
+/* An edit is late if the cluster was away, or if the file is older than the restore. */
+static struct cron_claim claim_of(const struct planner *p, bool is_edit)
+{
+	const struct cron_copy *own = p->own;
+	const int64_t now = p->view->now, restored = p->view->restored;
+	struct cron_claim claim = {own->tab, own->version, now, is_edit};
+
+	if (restored != 0 && own->written <= restored && restored <= now) {
+		claim.since = own->written;
+	} else if (now - own->unsent > CRON_LATE_S) {
+		claim.since = own->unsent;
+	}
+	return claim;
+}
+
 /* --- a copy without a name ------------------------------------------------------------- */
 
 static const cJSON *own_list(const struct planner *p)
@@ -131,7 +146,7 @@ static void find_shared(const struct planner *p, struct cron_lines lines)
 /* Two services with one machine's name and path must not undo each other's claims for ever. */
 static void claim_unnamed(struct planner *p)
 {
-	const struct cron_claim claim = {p->own->tab, p->own->version, p->view->now, true};
+	const struct cron_claim claim = claim_of(p, true);
 
 	if (!planner_is_current(p) && !p->is_blocked && (p->view->is_first || lists_own_lines(p))) {
 		find_shared(p, p->version.jobs);
@@ -180,10 +195,11 @@ static struct cron_copy unnamed_copy(const struct planner *p)
 
 static void claim_first(const struct planner *p)
 {
-	const struct cron_claim claim = {p->own->tab, p->own->version, p->view->now, true, true};
+	struct cron_claim claim = claim_of(p, true);
 	const struct cron_copy copy = unnamed_copy(p);
 	CLEANUP(planner_fini) struct planner before = {&copy, p->view, p->step};
 
+	claim.gets_name = true;
 	if (planner_sees(p, "@", copy.name)) {
 		planner_init(&before);
 		run_stages(&before, (stage_fn *const[]){list_jobs, cron_settle, NULL});
@@ -241,8 +257,7 @@ static void revert(const struct planner *p, const struct cron_claim *claim)
 static void claim_named(struct planner *p)
 {
 	const struct cron_version *v = &p->version;
-	const struct cron_claim claim = {
-		p->own->tab, p->own->version, p->view->now, has_new_edit(p)};
+	const struct cron_claim claim = claim_of(p, has_new_edit(p));
 	const int age = cron_version_age(v, claim.hash);
 
 	if (p->is_blocked || planner_has_step(p)) {
@@ -361,6 +376,7 @@ static void enrol_line(struct planner *p, const char *name, const struct cron_jo
 	struct cron_state s = *planner_record(p, name);
 	char message[CRON_KEY_BYTES] = "";
 	int64_t since = p->view->now;
+	const int64_t from = s.from;
 	bool is_edited;
 
 	if (cron_may_reopen(p, name)) {
@@ -378,6 +394,10 @@ static void enrol_line(struct planner *p, const char *name, const struct cron_jo
 	s.line = line;
 	if (!cron_compare(&s, job, p->own->host, is_edited, since)) {
 		return;
+	}
+	/* The times of a late edit are only reported: a lost cluster may have run them. */
+	if (p->version.since != 0 && from != 0 && from < p->version.at) {
+		cron_miss_earlier(&s, MAX(from, p->version.since));
 	}
 	if (strcmp(s.differs, p->own->host) == 0) {
 		(void)snprintf(message, sizeof message,

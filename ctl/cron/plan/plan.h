@@ -19,6 +19,7 @@
 
 #define CRON_KEEP_S (INT64_C(7) * 24 * 3600) /* a job without a line */
 #define CRON_RESTART_S 15                    /* three times RestartSec of coordfs-cron@.service */
+#define CRON_LATE_S 15                       /* for an edit: more than an election takes */
 #define CRON_DETAIL_BYTES 1024
 
 /* This machine's copy of the crontab. All is borrowed. */
@@ -30,6 +31,8 @@ struct cron_copy {
 	uint32_t version;    /* see cron_version_of() */
 	uint32_t user;
 	const cJSON *former; /* its keys: other prefixes under which the machine has run the file */
+	int64_t written;     /* when this machine has got the file */
+	int64_t unsent;      /* when it has read the first edit since its last round; or 0 */
 };
 
 /* A write happens only while the value, its `guard` and the step's `guard` are as in the view. The

@@ -324,10 +324,11 @@ static void open_job(struct planner *p, size_t i, bool is_new)
 	const struct cron_line *line = &p->version.jobs.at[i];
 	struct cron_state s = *planner_record(p, line->name);
 	const struct cron_state *twin = NULL;
+	const int64_t since = p->version.since;
 	bool follows;
 
 	if (cron_may_reopen(p, line->name)) {
-		cron_reopen(&s, p->view->now);
+		cron_reopen(&s, since != 0 ? since : p->view->now);
 	}
 	/* A machine of 0.6.0 makes the record without waiting for this stage. */
 	if (s.moved || (cron_is_active(&s) && (!p->is_named || s.last.result != CRON_NO_RUN))) {
@@ -341,8 +342,10 @@ static void open_job(struct planner *p, size_t i, bool is_new)
 		cron_follow_job(&s, twin);
 	}
 	await_similar(p, line, &s, true);
-	if (follows || twin != NULL || s.awaited_token != 0) {
-		s.from = MAX(s.from, p->version.at);
+	/* A report alone is no reason to hold up the other jobs. */
+	if (follows || twin != NULL || s.awaited_token != 0 ||
+		(since != 0 && planner_value(p, line->name, "")->outcome != CRON_BLOCKED)) {
+		s.from = MAX(s.from, since != 0 ? since : p->version.at);
 		planner_write_record(p, line->name, &s, "");
 	}
 }

@@ -75,6 +75,7 @@ void cron_version_init(struct cron_version *ret_version, const cJSON *stored, co
 		.hash = cron_number(cron_item(json, "version")),
 		.serial = cron_number(cron_item(json, "serial")),
 		.at = cron_number(cron_item(json, "at")),
+		.since = cron_number(cron_item(json, "since")),
 		.jobs = read_lines(cron_item(json, "jobs")),
 		.gone = read_lines(cron_item(json, "gone"))};
 }
@@ -262,6 +263,9 @@ cJSON *cron_version_next(const struct cron_version *v, const struct cron_claim *
 	(void)cJSON_AddNumberToObject(next, "version", claim->hash);
 	(void)cJSON_AddNumberToObject(next, "serial", v->serial + 1);
 	(void)cJSON_AddNumberToObject(next, "at", (double)claim->now);
+	if (claim->is_edit && claim->since != 0) {
+		(void)cJSON_AddNumberToObject(next, "since", (double)claim->since);
+	}
 	add_hashes(next, v, claim);
 	for (size_t i = 0; i < ARRAY_SIZE(objects); i++) {
 		(void)cJSON_AddObjectToObject(next, objects[i]);

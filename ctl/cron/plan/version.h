@@ -4,6 +4,7 @@
  *   version       the hash of the crontab
  *   versions      the latest hashes, the newest first
  *   serial, at    counts the versions; and when this one was stored
+ *   since         when a machine got this edit, if an outage or a restore has come between
  *   names         the job of each line, in their order
  *   jobs          the traits of these jobs (pairing.h), in the same order
  *   gone          the jobs without a line, the oldest first: {"traits", "at", "left", "followed"}
@@ -29,7 +30,7 @@
 struct cron_version {
 	cJSON *json; /* owned; NULL: none is stored */
 	uint32_t hash, serial;
-	int64_t at;
+	int64_t at, since;            /* 0: it has none */
 	struct cron_lines jobs, gone; /* owned */
 };
 
@@ -49,6 +50,7 @@ struct cron_claim {
 	int64_t now;
 	bool is_edit;   /* the hash becomes the newest */
 	bool gets_name; /* the version before is from before the crontab had its name */
+	int64_t since;  /* counts only for an edit */
 };
 
 /* The version after `v`, whose lines get partners. The caller frees it. */

@@ -37,6 +37,7 @@ struct cron_value {
 struct cron_view {
 	struct cron_value *values; /* uthash; owned */
 	int64_t now;
+	int64_t restored; /* when the cluster was made from a backup; or 0 */
 	/* Since when all rounds have ended with cron_step.is_orphaned; 0: the last one has not. */
 	int64_t orphaned_since;
 	bool is_first; /* the first round since the file was read: only then is an edit news */

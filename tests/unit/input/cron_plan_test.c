@@ -24,12 +24,17 @@ static int end(void **state)
 	return 0;
 }
 
-static void deploy(int machine, const char *lines)
+static void load(int machine, const char *lines)
 {
 	char text[1024];
 
 	(void)snprintf(text, sizeof text, "%s%s", head, lines);
 	world_load(&w, machine, text);
+}
+
+static void deploy(int machine, const char *lines)
+{
+	load(machine, lines);
 	world_settle(&w);
 }
 
@@ -224,6 +229,84 @@ static void a_due_time_is_taken_over_or_reported(void **state)
 	assert_int_equal(w.machines[0].n_unattended, 1);
 }
 
+/* Returns the time that a turn finds missed; 0: none. It must begin no run. */
+static int64_t missed_at_turn(size_t line)
+{
+	const struct cron_run run = {.token = 1, .began_ms = (uint64_t)w.now * 1000};
+	struct cron_state s = record(line);
+
+	assert_false(cron_begin(&s, &run, w.restored, &(struct cron_gap){0}));
+	return s.missed;
+}
+
+enum timing {
+	BEFORE_RESTORE,
+	AFTER_RESTORE,
+	IN_OUTAGE,
+	TIMINGS
+};
+
+/* The cluster has seen the first two crontabs. The third is hourly, and reaches it two hours after
+ * its deploy, or at once. */
+static void check_late_edit(const char *const crontabs[3], enum timing timing)
+{
+	CLEANUP(json_freep) cJSON *backup = NULL;
+
+	world_fini(&w);
+	w = world_new();
+	deploy(0, crontabs[0]);
+	deploy(0, crontabs[1]);
+	backup = cJSON_Duplicate(w.values, true);
+	w.now += HOUR + 60;
+	load(0, crontabs[timing == AFTER_RESTORE ? 1 : 2]);
+	if (timing != IN_OUTAGE) {
+		world_settle(&w);
+	}
+	w.now += HOUR + HOUR;
+	if (timing != IN_OUTAGE) {
+		world_restore(&w, backup);
+	}
+	pass(1);
+	deploy(0, crontabs[2]);
+	assert_int_equal(missed_at_turn(0), timing == AFTER_RESTORE ? 0 : START - 1 + HOUR + HOUR);
+
+	/* Forgotten just after a run, it is a new job. */
+	pass(HOUR);
+	world_put(&w, job(0), NULL);
+	pass(1);
+	assert_int_equal(missed_at_turn(0), 0);
+}
+
+/* Another cron may have run these jobs so far. */
+static void a_file_that_is_older_than_the_restore_runs_no_past_time(void **state)
+{
+	CLEANUP(json_freep) cJSON *empty = cJSON_CreateObject();
+
+	deploy(0, X(0));
+	world_restore(&w, empty);
+	w.now += HOUR;
+	world_settle(&w);
+	assert_int_equal(missed_at_turn(0), START - 1 + HOUR);
+}
+
+/* Checks L11. */
+static void a_late_edit_has_its_times_reported(void **state)
+{
+	static const char *const before[] = {
+		"", A "@daily x\n", A "@every 1h x\n", "@daily x\n", "# name: b\n@daily x\n"};
+	static const char *const edits[] = {
+		A "@every 1h x\n", "@every 1h x\n", A "@every 1h y\n", "@every 1h y\n", X(1)};
+	const size_t n = ARRAY_SIZE(before);
+
+	for (size_t i = 0; i < n * n * ARRAY_SIZE(edits); i++) {
+		const char *const crontabs[] = {before[i % n], before[i / n % n], edits[i / n / n]};
+
+		for (enum timing t = 0; t < TIMINGS && strstr(crontabs[1], "@every") == NULL; t++) {
+			check_late_edit(crontabs, t);
+		}
+	}
+}
+
 /* Checks L24. */
 static void a_version_goes_with_its_last_machine_but_not_in_a_restart(void **state)
 {
@@ -290,6 +373,15 @@ static void a_crontab_without_a_name_is_edited_in_a_full_store(void **state)
 	assert_used();
 }
 
+static void a_late_edit_is_not_held_up_by_a_job_that_is_refused(void **state)
+{
+	w.refused = "b";
+	load(0, A X(0) "# name: b\n" X(1));
+	w.now += HOUR;
+	world_settle(&w);
+	assert_true(runs(0));
+}
+
 static void a_crontab_without_a_name_touches_no_named_job(void **state)
 {
 	deploy(0, A X(0));
@@ -344,6 +436,8 @@ int main(void)
 		BOTH(a_run_without_a_line_is_watched_until_it_ends),
 		BOTH(a_new_line_waits_for_each_similar_run),
 		BOTH(a_due_time_is_taken_over_or_reported),
+		BOTH(a_late_edit_has_its_times_reported),
+		BOTH(a_file_that_is_older_than_the_restore_runs_no_past_time),
 		BOTH(a_version_goes_with_its_last_machine_but_not_in_a_restart),
 		BOTH(an_old_command_can_return_beside_its_edit),
 		NAMED(the_newest_version_of_a_running_machine_is_current),
@@ -351,6 +445,7 @@ int main(void)
 		NAMED(unfinished_renames_of_0_6_0_are_finished),
 		UNNAMED(an_edit_takes_no_job_from_a_different_crontab),
 		UNNAMED(a_crontab_without_a_name_is_edited_in_a_full_store),
+		UNNAMED(a_late_edit_is_not_held_up_by_a_job_that_is_refused),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -125,8 +125,8 @@ static struct cron_copy copy_of(const struct world *w, int machine, char ret_nam
 
 	(void)snprintf(
 		ret_name, 64, "%s%.2s-%08x", m->tab->prefix, hosts[machine], cron_hash(path));
-	return (struct cron_copy){
-		m->tab, path, hosts[machine], ret_name, "", cron_version_of(m->tab)};
+	return (struct cron_copy){m->tab, path, hosts[machine], ret_name, "",
+		cron_version_of(m->tab), .written = m->written, .unsent = m->unsent};
 }
 
 static void post(struct world *w, int machine, bool is_running)
@@ -144,12 +144,14 @@ void world_crash(struct world *w, int machine)
 	struct machine *m = &w->machines[machine];
 
 	cJSON_Delete(m->writes);
-	*m = (struct machine){m->tab, m->path, .is_first = true, .writes = cJSON_CreateArray()};
+	*m = (struct machine){m->tab, m->path, m->written, m->unsent, .is_first = true,
+		.writes = cJSON_CreateArray()};
 }
 
 void world_load(struct world *w, int machine, const char *crontab)
 {
 	w->machines[machine].tab = crontab_of(crontab);
+	w->machines[machine].written = w->machines[machine].unsent = w->now;
 	world_crash(w, machine);
 	post(w, machine, true);
 }
@@ -160,6 +162,16 @@ void world_stop(struct world *w, int machine)
 	w->machines[machine].tab = NULL;
 }
 
+void world_restore(struct world *w, const cJSON *backup)
+{
+	cJSON_Delete(w->values);
+	w->values = cJSON_Duplicate(backup, true);
+	w->restored = w->now;
+	for (int m = 0; m < MACHINES; m++) {
+		world_crash(w, m);
+	}
+}
+
 /* Read until the planner has writes, or ends the round. */
 static bool plan(struct world *w, int machine, struct cron_view *view, struct cron_step *ret_step)
 {
@@ -168,6 +180,7 @@ static bool plan(struct world *w, int machine, struct cron_view *view, struct cr
 	const struct cron_copy copy = copy_of(w, machine, name);
 
 	view->now = w->now;
+	view->restored = w->restored;
 	view->orphaned_since = m->orphaned_since;
 	view->is_first = m->is_first;
 	for (cron_plan(&copy, view, ret_step); ret_step->reads->child != NULL;
@@ -182,6 +195,7 @@ static bool plan(struct world *w, int machine, struct cron_view *view, struct cr
 	}
 	m->is_first = ret_step->must_restart;
 	m->has_claimed = false;
+	m->unsent = m->is_first ? m->unsent : 0;
 	if (!ret_step->is_orphaned || m->orphaned_since == 0) {
 		m->orphaned_since = ret_step->is_orphaned ? w->now : 0;
 	}
@@ -258,7 +272,8 @@ static bool write_at_once(struct world *w, struct cron_view *view, const struct 
 {
 	struct cron_value *v = cron_view_set(view, write->name, write->text);
 
-	if (w->longest != 0 && write->text != NULL && strlen(write->text) > w->longest) {
+	if ((w->longest != 0 && write->text != NULL && strlen(write->text) > w->longest) ||
+		(w->refused != NULL && strcmp(write->name, w->refused) == 0)) {
 		v->outcome = write->is_optional ? CRON_ASSUMED : CRON_BLOCKED;
 		return false;
 	}

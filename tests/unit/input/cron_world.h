@@ -22,6 +22,8 @@
 struct machine {
 	const struct crontab *tab; /* NULL: it does not run */
 	const char *path;          /* NULL: that of the others */
+	int64_t written;           /* when it has got the crontab */
+	int64_t unsent;            /* the same, until its next round has ended */
 	bool is_first, has_claimed;
 	int64_t orphaned_since;
 	cJSON *writes; /* owned: those of its step that are still to come */
@@ -34,7 +36,9 @@ struct world {
 	cJSON *values; /* owned: the texts by their names */
 	int64_t now;
 	struct machine machines[MACHINES];
-	size_t longest; /* a longer value finds no room; 0: all fit */
+	size_t longest;      /* a longer value finds no room; 0: all fit */
+	const char *refused; /* no write of this value is allowed; or NULL */
+	int64_t restored;
 };
 
 struct world world_new(void);
@@ -51,6 +55,8 @@ const char *world_job(const struct world *w, int machine, size_t line);
 /* Start the machine with this crontab, or give it that as an edit. */
 void world_load(struct world *w, int machine, const char *crontab);
 void world_stop(struct world *w, int machine);
+/* The cluster is made from these values, and all machines start again. */
+void world_restore(struct world *w, const cJSON *backup);
 /* The machine forgets its round, and starts again. */
 void world_crash(struct world *w, int machine);
 /* Read and plan, or do one write of the planned step. false: the round has ended. */
