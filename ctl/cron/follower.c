@@ -379,15 +379,19 @@ static void await_version(
 }
 
 /* The cluster's time minus the time since the boot, by which the first process sleeps. */
-static int64_t learn_time(struct client *c)
+static int64_t learn_time(const struct follower *f)
 {
 	for (;;) {
 		CLEANUP(answer_fini) struct answer status = {0};
 
-		if (cluster_time_ask(c, &status)) {
+		if (cluster_time_ask(f->client, &status)) {
 			return (int64_t)(cluster_time_ms() - ctl_now_ms());
 		}
-		client_pause(c, &status);
+		if (status.status == 401) {
+			report(f->service, answer_message(&status), NULL);
+			ctl_fail(CTL_FAILED, "%s", answer_message(&status));
+		}
+		client_pause(f->client, &status);
 	}
 }
 
@@ -396,7 +400,7 @@ void cron_follow(const struct cron_service *v)
 	struct follower f = {
 		v, client_new(v->ctl->socket), .copy = copy_of(v), .view.is_first = true};
 	char version[CRON_VERSION_BYTES] = "", seen[CRON_VERSION_BYTES] = "";
-	int64_t offset_ms = learn_time(f.client), now_ms;
+	int64_t offset_ms = learn_time(&f), now_ms;
 	const uint64_t restored_ms = cluster_time_restored_ms(), unsent_ms = v->shared->unsent_ms;
 
 	f.copy.unsent = unsent_ms != 0 ? ((int64_t)unsent_ms + offset_ms) / 1000 : 0;
@@ -415,7 +419,7 @@ void cron_follow(const struct cron_service *v)
 		wait_ms = strcmp(seen, version) != 0 ? SETTLE_MS : wait_ms;
 		memcpy(seen, version, sizeof seen);
 		await_version(&f, wait_ms, version);
-		now_ms = learn_time(f.client);
+		now_ms = learn_time(&f);
 		if (cluster_time_restored_ms() != restored_ms) {
 			ctl_end(CTL_OK); /* the next follower repeats the edits since the backup */
 		}
