@@ -1,16 +1,53 @@
 # The simulator runs the real core on virtual time, with the costly checks. It can switch on planted bugs,
 # which the checks must find, unless it shares its core with the coordd of a paranoid build.
-sim_sources = files('chaos.c', 'clients.c', 'cluster.c', 'disk.c', 'families.c', 'heal.c', 'holds.c', 'jobs.c', 'jobs_check.c', 'jobs_order.c', 'jobs_schedule.c', 'links.c',
-  'main.c', 'makers.c', 'minds.c', 'mounts.c',
-  'model.c', 'model_deadlock.c',
-  'net.c', 'owner_minds.c', 'owners.c', 'plants.c', 'profile.c', 'reads.c', 'refusals.c', 'restarts.c', 'scenario.c', 'snapfile.c', 'store.c', 'takeovers.c', 'values.c',
-  'values_check.c', 'watch.c', 'world.c')
-sim_sources += files('chunkfile.c', 'mix.c', 'moments.c')
-sim_sources += files('ephemeral.c')
-sim_sources += files('lease_holders.c')
-sim_sources += files('jobs_batches.c', 'jobs_fates.c', 'jobs_losses.c', 'jobs_roaming.c', 'wall_clocks.c')
-sim_sources += files('bandwidth.c', 'rules.c') + io_lanes
-sim_sources += lock_model + journal_model + invariants_sources
+sim_sources = files(
+  'bandwidth.c',
+  'chaos.c',
+  'chunkfile.c',
+  'clients.c',
+  'cluster.c',
+  'disk.c',
+  'ephemeral.c',
+  'families.c',
+  'heal.c',
+  'holds.c',
+  'jobs.c',
+  'jobs_batches.c',
+  'jobs_check.c',
+  'jobs_fates.c',
+  'jobs_losses.c',
+  'jobs_order.c',
+  'jobs_roaming.c',
+  'jobs_schedule.c',
+  'lease_holders.c',
+  'links.c',
+  'main.c',
+  'makers.c',
+  'minds.c',
+  'mix.c',
+  'model.c',
+  'model_deadlock.c',
+  'moments.c',
+  'mounts.c',
+  'net.c',
+  'owner_minds.c',
+  'owners.c',
+  'plants.c',
+  'profile.c',
+  'reads.c',
+  'refusals.c',
+  'restarts.c',
+  'rules.c',
+  'scenario.c',
+  'snapfile.c',
+  'store.c',
+  'takeovers.c',
+  'values.c',
+  'values_check.c',
+  'wall_clocks.c',
+  'watch.c',
+  'world.c',
+) + io_lanes + lock_model + journal_model + invariants_sources
 sim_speed = ['optimization=2']
 
 sim_args = strict_args + ['-DCOORDFS_PARANOID']
