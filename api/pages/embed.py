@@ -3,22 +3,24 @@
 
 A file that is empty is left out: coordd was built without it.
 """
-import os
 import sys
+from pathlib import Path
+
+LINE_BYTES = 100
+# A question mark could begin a trigraph. An octal escape has three digits, so that a digit can follow it.
+IN_C = [chr(byte) if 32 <= byte < 127 and byte not in b'"?\\' else f"\\{byte:03o}" for byte in range(256)]
+
+
+def literal(data: bytes) -> str:
+    lines = (data[at:at + LINE_BYTES] for at in range(0, len(data), LINE_BYTES))
+    return "".join(f'\t\t"{"".join(IN_C[byte] for byte in line)}"\n' for line in lines)
+
 
 out, rest = sys.argv[1], sys.argv[2:]
 rows = []
+for path, kind, file in zip(rest[::3], rest[1::3], rest[2::3]):
+    if content := Path(file).read_bytes():
+        rows.append(f'\t{{"{path}", "{kind}",\n{literal(content)}\t\t, {len(content)}}},\n')
 with open(out, "w") as c:
     c.write('#include "api/pages.h"\n')
-    for i, (path, kind, file) in enumerate(zip(rest[::3], rest[1::3], rest[2::3])):
-        if os.path.getsize(file) == 0:
-            continue
-        c.write(f"""
-__asm__(".section .rodata\\n"
-\t"page_{i}:\\n"
-\t".incbin \\"{os.path.abspath(file)}\\"\\n"
-\t".previous\\n");
-extern const char page_{i}[];
-""")
-        rows.append(f'\t{{"{path}", "{kind}", page_{i}, {os.path.getsize(file)}}},\n')
     c.write(f"\nconst struct page pages[] = {{\n{''.join(rows)}}};\nconst size_t n_pages = {len(rows)};\n")

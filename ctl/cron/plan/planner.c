@@ -10,8 +10,8 @@
 
 static const char *join(const char *name, const char *suffix, char ret_key[CRON_KEY_BYTES])
 {
-	const size_t len = strnlen(name, CRON_KEY_BYTES - 1);
-	const size_t more = strnlen(suffix, CRON_KEY_BYTES - 1 - len);
+	const size_t len = MIN(strlen(name), CRON_KEY_BYTES - 1);
+	const size_t more = MIN(strlen(suffix), CRON_KEY_BYTES - 1 - len);
 
 	memcpy(mempcpy(ret_key, name, len), suffix, more);
 	ret_key[len + more] = '\0';
