@@ -446,9 +446,10 @@ static int usage(FILE *to)
 
 	(void)fprintf(to,
 		"usage: sim --seeds FROM-TO [--jobs N] [--seconds N] [--keep-going] [--twice]\n"
-		"       sim --seed N [--seconds N] [--trace | --tail LINES] [--plant NAME]\n"
+		"       sim --seed N [--seconds N] [--trace | --tail LINES]\n"
 		"       sim --scenario FILE... [--trace]\n"
-		"       sim --planted [--seeds FROM-TO]             in tests/sim/scenarios/\n"
+		"       sim_planted --seed N --plant NAME\n"
+		"       sim_planted --planted [--seeds FROM-TO]     in tests/sim/scenarios/\n"
 		"       sim --check-mix     do plain seeds draw every feature?\n"
 		"A seed draws a profile and a mix of features, unless an option names one of\n"
 		"these profiles:\n");

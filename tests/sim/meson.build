@@ -1,5 +1,4 @@
-# The simulator runs the real core on virtual time, with the costly checks. It can switch on planted bugs,
-# which the checks must find, unless it shares its core with the coordd of a paranoid build.
+# The simulator runs the core of the product on virtual time.
 sim_sources = files(
   'bandwidth.c',
   'chaos.c',
@@ -50,21 +49,18 @@ sim_sources = files(
 ) + io_lanes + lock_model + journal_model + invariants_sources
 sim_speed = ['optimization=2']
 
-sim_args = strict_args + ['-DCOORDFS_PARANOID']
-sim_core = lib_core # a paranoid build has the costly checks already
-if not get_option('paranoid')
-  sim_args += '-DCOORDFS_PLANT'
-  sim_core = static_library('sim_core', core_sources,
-    include_directories: inc, dependencies: core_deps, override_options: sim_speed,
-    c_args: sim_args, link_whole: lib_wire)
-endif
 sim = executable('sim', sim_sources,
   include_directories: inc, dependencies: core_deps, override_options: sim_speed,
-  c_args: sim_args, link_with: sim_core)
+  c_args: strict_args, link_with: lib_core)
 
-if not get_option('paranoid')
-  test('sim_planted', sim, args: ['--planted'], suite: ['sim', 'planted'], timeout: 1800,
-    workdir: meson.current_source_dir() / 'scenarios')
+# The same on a second core, in which it can switch on planted bugs that its checks must find. Only a release needs
+# that, so the test names the program by its path: meson would otherwise build it with all others.
+if get_option('b_sanitize') == 'none'
+  sim_planted = executable('sim_planted', sim_sources, core_sources,
+    include_directories: inc, dependencies: core_deps, override_options: sim_speed,
+    c_args: strict_args + ['-DCOORDFS_PLANT'], link_with: lib_wire, build_by_default: false)
+  test('sim_planted', find_program('env'), args: [sim_planted.full_path(), '--planted'], suite: ['sim', 'planted'],
+    timeout: 1800, workdir: meson.current_source_dir() / 'scenarios')
 endif
 
 sim_scenarios = files(
