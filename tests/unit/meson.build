@@ -197,9 +197,17 @@ unit_tests = [
 
 unit_libs = {'core': [lib_core], 'io': [lib_io, lib_core], 'api': [lib_api, lib_core], 'fs': [lib_fs, lib_core],
   'ctl': [lib_ctl, lib_core], 'daemon': [lib_fs, lib_io, lib_core], 'all': [lib_api, lib_fs, lib_io, lib_core]}
+# Most tests share the core as a library: to link it into each of them takes longer than to compile them.
+unit_core = shared_library('unit_core', link_whole: [lib_invariants, lib_core], dependencies: core_deps)
+# They wait for real timers, and begin first, so that none of them runs alone at the end.
+unit_longest = ['clients', 'peers', 'peers_http', 'redis']
 foreach t : unit_tests
   sources = t.length() > 3 ? t[3] : []
-  libs = unit_libs[t[1]]
+  link_args = t.length() > 2 ? t[2] : []
+  libs = unit_libs[t[1]] + lib_invariants
+  if t[1] == 'core' and link_args.length() == 0 # --wrap does not reach into a shared library
+    libs = [unit_core]
+  endif
   foreach world : unit_worlds
     if sources == world[0]
       sources = []
@@ -211,13 +219,13 @@ foreach t : unit_tests
     include_directories: inc,
     override_options: ['optimization=0'], # optimising a test takes far longer than running it
     c_args: name == 'problem_table' ? ['-DSOURCE_DIR="@0@"'.format(meson.project_source_root())] : [],
-    link_args: t.length() > 2 ? t[2] : [],
-    link_with: libs + lib_invariants,
+    link_args: link_args,
+    link_with: libs,
     dependencies: [dep_cmocka, dep_wire, dep_xxhash, dep_cjson] +
       (t[1] in ['io', 'all'] ? [dep_uv, dep_curl_loaded, dep_mhd, dep_gnutls, dep_hello] : []) +
       (name in ['cached_check', 'process_fields', 'saved_fields', 'saved_states', 'spans'] ? [dep_fuse, dep_uv] : []))
   # Sanitizers need not repeat all of the seeds.
-  test(name, exe, suite: 'unit', protocol: 'exitcode', timeout: 120,
+  test(name, exe, suite: 'unit', protocol: 'exitcode', timeout: 120, priority: name in unit_longest ? 1 : 0,
     env: get_option('b_sanitize') != 'none' ? ['RAFT_SEEDS=100', 'CRON_STORIES=1'] : [])
   if name == 'cron_orders' and get_option('b_sanitize') == 'none' # only a release runs the suite 'planted'
     test('sim_cron_orders', exe, suite: ['sim', 'planted'], env: ['CRON_STORIES=100'], timeout: 1800)
