@@ -36,6 +36,8 @@ work=$(mktemp -d "${TMPDIR:-/var/tmp}/coordfs-$NAME.XXXXXX")
 cluster=$work/cluster
 export COORDFS_COORDD=$BUILD/coordd
 export PYTHONPATH=$SOURCE/tests/lib/python${PYTHONPATH:+:$PYTHONPATH}
+export SILENT_PIPE=$work/silent-pipe # nobody writes to it
+mkfifo -m 666 "$SILENT_PIPE"
 failures=0
 running_file=${COORDFS_RUNNING:-/dev/null} # see tests/runner/progress.sh
 unset COORDFS_RUNNING                      # some tests run others
@@ -88,7 +90,8 @@ comes_true() {
 		((poll_now - poll_first < poll_limit)) || return 1
 		poll_pause=$((2 * (poll_now - poll_last)))
 		((poll_pause <= (poll_now - poll_first) / 5)) || poll_pause=$(((poll_now - poll_first) / 5))
-		sleep $((poll_pause < 20000 ? 20000 : poll_pause > 200000 ? 200000 : poll_pause))e-6
+		printf -v poll_pause 0.%06d $((poll_pause < 20000 ? 20000 : poll_pause > 200000 ? 200000 : poll_pause))
+		read -r -t "$poll_pause" _ <>"$SILENT_PIPE" || true # to start sleep(1) would cost more than most commands
 	done
 }
 
