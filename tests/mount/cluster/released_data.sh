@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# released_data.sh - the data directories and backups of all releases open, with all that they hold.
+# released_data.sh - the data directory and the backup of the last release open, with all that they hold. older_data.sh has the others.
 #
 # Each archive in released/ has a node's directory, as a kill has left it, and a backup. From 0.4.0 on, it also has the
 # client tokens that were made, and from 0.5.0 on leases and cron jobs. To add one for a release:
@@ -13,6 +13,7 @@ need_fuse
 port=$(free_port)
 tree=$work/mnt
 JOBS=3000
+LAST_RELEASE=8898229
 BEFORE_0_4="71aaf2d 92b58b1 c66494a f4debc1" # these archives lack what fill_more writes
 BEFORE_0_5="$BEFORE_0_4 9f8e7fd"             # and these what fill_leases and fill_cron write
 DUE=4102444800                              # in the year 2100
@@ -199,11 +200,14 @@ unpack() { # ARCHIVE
 
 is_among() { [[ " $2 " == *" $(basename "$1" .tar.xz) "* ]]; } # ARCHIVE COMMITS
 
+archives=("$SOURCE/tests/mount/cluster/released/$LAST_RELEASE.tar.xz")
+[ "$NAME" = released_data ] || mapfile -t archives < <(find "${archives[0]%/*}" -name '*.tar.xz' ! -name "$LAST_RELEASE.*" | sort)
+
 # each_release COMMAND CHECK: runs the command for each archive, which is unpacked in $work/saved. CHECK is for its leases.
 each_release() {
 	local archive
 
-	for archive in "$SOURCE"/tests/mount/cluster/released/*.tar.xz; do
+	for archive in "${archives[@]}"; do
 		unpack "$archive"
 		"$1"
 		has_all
@@ -251,7 +255,7 @@ has_files() { # ARCHIVE PREFIX
 backups_become_ordinary_files() {
 	local archive
 
-	for archive in "$SOURCE"/tests/mount/cluster/released/*.tar.xz; do
+	for archive in "${archives[@]}"; do
 		unpack "$archive"
 		"$BUILD/coordctl" restore "$work/saved/backup" --to "$work/saved/files"
 		cd "$work/saved/files" || return
