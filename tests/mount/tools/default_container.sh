@@ -35,10 +35,12 @@ the_device_without_the_right_to_mount_fails_no_test() {
 	passes "the capability SYS_ADMIN is missing" "$CONTAINER" --device=/dev/fuse "$SOURCE/tests/run.sh" mount "coordctl_once partition problems"
 }
 
-# Further seeds would ask nothing else of the container.
-all_unit_tests_pass() {
+# The other unit tests are of the core, which asks nothing of the system.
+unit_tests_that_use_the_system_pass() {
+	local names
+	names=$(basename -s _test.c "$SOURCE"/tests/unit/{fs,input,io}/*_test.c | xargs)
 	cat "$SOURCE"/.ci/expected-{,container-}skips >"$work/skips"
-	"$CONTAINER" "--volume=$work/skips:/skips" --env=COORDFS_EXPECTED_SKIPS=/skips --env=RAFT_SEEDS=20 tests/run.sh unit >"$work/said" 2>&1 ||
+	"$CONTAINER" "--volume=$work/skips:/skips" --env=COORDFS_EXPECTED_SKIPS=/skips --env=CRON_STORIES=1 tests/run.sh unit "$names" >"$work/said" 2>&1 ||
 		{ grep -B 50 '^not ok' "$work/said" && false; }
 	grep '^ok unit: task ' "$work/said"
 }
@@ -89,7 +91,7 @@ init_refuses_with_advice_that_works() {
 run_cases \
 	the_tests_run_on_a_cluster_without_mounts \
 	the_device_without_the_right_to_mount_fails_no_test \
-	all_unit_tests_pass \
+	unit_tests_that_use_the_system_pass \
 	unit_tests_pass_as_a_user \
 	the_first_command_works_as_a_user \
 	the_printed_commands_work_after_sudo \
