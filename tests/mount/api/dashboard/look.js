@@ -227,6 +227,7 @@ async function look(browser, size, colorScheme) {
 
 (async () => {
 	const args = process.getuid() === 0 ? ['--no-sandbox'] : []; // it does not start as root otherwise
+	args.push('--disable-gpu'); // to emulate one costs more than all else
 	const browser = await chromium.launch({executablePath: process.env.CHROMIUM, args, timeout: LIMIT_MS});
 	try {
 		await look(browser, 'desk', what === 'majority' ? 'dark' : 'light');
