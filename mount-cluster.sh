@@ -707,10 +707,10 @@ prepare() {
 	# shellcheck disable=SC2046 # an empty result must give no argument
 	deps_install $(deps_compiler) "${DEPS_BUILD[@]}" || exit 1
 	mkdir -p "$out"
-	# Calls for other clusters may build in the same directory.
+	# tests/run.sh and the calls for other clusters build in the same directory.
 	(
 		if ! flock -n 7; then
-			say "another mount-cluster.sh builds in $out: waiting for it"
+			say "another script builds in $out: waiting for it"
 			flock 7
 		fi
 		if [ ! -f "$out/build.ninja" ]; then

@@ -104,13 +104,6 @@ environment:
 TEXT
 }
 
-passed=0
-failed=0
-skipped=0
-failures=()
-skips=() # without those that need mounts
-EXPECTED_SKIPS=${COORDFS_EXPECTED_SKIPS:-}
-unset COORDFS_EXPECTED_SKIPS # some tests run this script
 MOUNT_OBSTACLE=$(fuse_obstacle)
 scratch=$(mktemp -d "${TMPDIR:-/var/tmp}/coordfs-run.XXXXXX")
 chmod a+x "$scratch" # some tests run commands as other users
@@ -130,36 +123,10 @@ export LC_ALL=C.UTF-8 # tests compare messages of the system
 export ASAN_OPTIONS=${ASAN_OPTIONS:-detect_stack_use_after_return=1:strict_string_checks=1}
 export UBSAN_OPTIONS=${UBSAN_OPTIONS:-print_stacktrace=1:halt_on_error=1}
 
-ok() {
-	echo "ok $*"
-	passed=$((passed + 1))
-}
-
-not_ok() {
-	echo "not ok $*"
-	failed=$((failed + 1))
-	failures+=("$*")
-}
-
-skip() {
-	if [ -n "$EXPECTED_SKIPS" ] && ! grep -q -E -f <(sed '/^#/d; /^$/d' "$EXPECTED_SKIPS") <<<"$*"; then
-		not_ok "$* (skipped, for a reason that is not in $EXPECTED_SKIPS)"
-		return
-	fi
-	echo "skip $*"
-	skipped=$((skipped + 1))
-	[[ $* == *": needs mounts ("* ]] || skips+=("$*")
-}
-
-report_skips() {
-	[ "${#skips[@]}" = 0 ] || printf 'skipped: %s\n' "${skips[@]}"
-	if [ "$skipped" != "${#skips[@]}" ]; then
-		echo "skipped: $((skipped - ${#skips[@]})) tests and cases that need mounts, because $MOUNT_OBSTACLE."
-	fi
-}
-
-indent() { sed 's/^/  /'; }
-
+# shellcheck source=tests/runner/results.sh
+. tests/runner/results.sh
+# shellcheck source=tests/runner/resume.sh
+. tests/runner/resume.sh
 # shellcheck source=tests/runner/progress.sh
 . tests/runner/progress.sh
 # shellcheck source=tests/runner/builds.sh
@@ -178,6 +145,8 @@ indent() { sed 's/^/  /'; }
 . tests/runner/coverage.sh
 # shellcheck source=tests/runner/released.sh
 . tests/runner/released.sh
+# shellcheck source=tests/runner/suites.sh
+. tests/runner/suites.sh
 
 # --- kernel -------------------------------------------------------------------------------------
 
@@ -229,7 +198,7 @@ cleanup() {
 	rm -rf --one-file-system "$scratch"
 }
 trap cleanup EXIT
-trap 'exit 130' INT TERM
+trap '[ -z "$passed_file" ] || summary; exit 130' INT TERM
 
 run() { # KIND NAME
 	case $1 in
@@ -245,72 +214,20 @@ run() { # KIND NAME
 	coverage) run_coverage "$2" ;;
 	kubernetes) run_kubernetes ;;
 	short) run_short ;;
-	long) run_long plan_long shellcheck_alone "--no-suite planted" "" ;;
-	release) run_long plan_release shellcheck "" "--fixed 20" ;;
+	long) run_long ;;
+	release) run_release ;;
 	esac
-}
-
-# on_build BUILD COMMAND...: runs the command as if there were no other build.
-on_build() {
-	local -a builds=("$1")
-
-	"${@:2}"
-}
-
-idle() { renice -n 19 -p "$BASHPID" >/dev/null && "$@"; } # COMMAND...; call it in the background
-
-# lint_report_if_strict LINTERS
-lint_report_if_strict() {
-	if [ "$STRICT" = 1 ]; then
-		lint_report "$1" ""
-	else
-		skip "lint: the sources are written for the linters of Debian 12; 'tests/run.sh lint' runs those of this system"
-	fi
-}
-
-# Linters and simulations need processors but no exact timing, and the mount tests and histories the opposite. So the first
-# two run in the background of the others.
-run_short() {
-	local linting
-
-	[ "${#builds[@]}" != 0 ] || return 0
-	{ [ "$STRICT" != 1 ] || idle lint "$FAST_LINTERS" ""; } &
-	linting=$!
-	run_meson unit ""
-	run_meson fuzz ""
-	run_meson sim "$SHORT_SIMULATIONS"
-	run_mount "$SUITE_JOBS" plan_short
-	wait "$linting" 2>/dev/null || true # bash forgets a child that has ended long ago
-	lint_report_if_strict "$FAST_LINTERS"
-}
-
-# run_long PLAN LINTER OPTIONS OPTIONS: the linter is that of shell scripts, and the options are for the simulations and the
-# histories. The histories run alone, since they would starve the mount tests.
-# shellcheck disable=SC2086 # several options
-run_long() {
-	local linting simulations
-
-	command -v actionlint >/dev/null || skip "lint: .github/workflows: no actionlint, which Debian lacks; .ci/run installs it"
-	[ "${#builds[@]}" != 0 ] || return 0
-	{ [ "$STRICT" != 1 ] || idle lint "$2 $SLOW_LINTERS" ""; } &
-	linting=$!
-	idle meson_tests sim "" --wrapper "${PWD@Q}/tests/lib/idle.sh $MESON_WRAPPER" $3 &
-	simulations=$!
-	running histories run_histories $4
-	on_build "${builds[-1]}" run_meson unit ""
-	on_build "${builds[-1]}" run_meson fuzz ""
-	run_mount "$SUITE_JOBS" "$1"
-	wait "$simulations" "$linting" 2>/dev/null || true # as above
-	meson_report sim
-	lint_report_if_strict "$2 $SLOW_LINTERS"
 }
 
 # install_for KIND: installs the packages that these tests need, beyond those of the build.
 install_for() {
 	local -a packages=()
 
+	[ "$1" = quick ] || packages+=("${DEPS_TEST[@]}")
+	[ "$1" = quick ] || command -v node >/dev/null || packages+=(nodejs)
+	[[ $1$STRICT == @(quick?|short0) ]] || packages+=("${DEPS_LINT[@]}")
 	# shellcheck disable=SC2207 # names of packages
-	[ "$1" = quick ] || packages+=($(deps_node) "${DEPS_TEST[@]}")
+	[[ $1 == @(quick|short) ]] || packages+=($(deps_node) "${DEPS_PROGRAMS[@]}")
 	# shellcheck disable=SC2207
 	[[ $1 == @(quick|short|kubernetes) ]] || packages+=($(deps_runc) "${DEPS_LONG[@]}")
 	[ "$1" != coverage ] || packages+=("${DEPS_COVERAGE[@]}")
@@ -322,7 +239,7 @@ install_for() {
 	[[ $1 != @(all|long|release|released|mount|histories|coverage) ]] || deps_unpack build-servers "${DEPS_UNPACKED[@]}" || true # their cases are skipped
 }
 
-# prepare KIND: installs the packages, and makes the builds, that these tests need. For "all" and "release", the build with
+# prepare KIND: installs the packages, and makes the builds, that these tests need. For "all", the build with
 # sanitizers goes on during the short tests.
 prepare() {
 	if [ -n "${COORDFS_BUILD:-}" ]; then
@@ -337,12 +254,13 @@ prepare() {
 		build_report coverage
 		return
 	fi
+	[[ $1 != @(release|sim) ]] || GCC_TARGETS+=(tests/sim/sim_planted)
 	build_start gcc
 	install_for "$1"
 	build_report gcc
 	case $1 in
-	all | release) build_start asan idle ;;
-	long | unit | sim | fuzz | mount)
+	all) build_start asan idle ;;
+	long | release | unit | sim | fuzz | mount)
 		build_start asan
 		build_report asan
 		;;
@@ -368,8 +286,7 @@ main() {
 		exit 0
 		;;
 	all) parts=(short long) ;;
-	release) parts=(short release released) ;;
-	quick | short | long | unit | sim | fuzz | mount | released | histories | kernel | kubernetes | lint | coverage) ;;
+	quick | short | long | release | unit | sim | fuzz | mount | released | histories | kernel | kubernetes | lint | coverage) ;;
 	*)
 		usage >&2
 		exit 2
@@ -393,13 +310,7 @@ main() {
 		began=$SECONDS
 	done
 	progress_stop
-	report_skips
-	[ "$failed" = 0 ] || printf 'failed: %s\n' "${failures[@]}"
-	if [ "$skipped" != 0 ]; then
-		echo "$passed passed, $failed failed, $skipped skipped"
-	else
-		echo "$passed passed, $failed failed"
-	fi
+	summary
 	[ "$failed" = 0 ] && [ $((passed + skipped)) != 0 ]
 }
 

@@ -18,16 +18,18 @@ DEPS_BUILD=(
 # The oldest versions with which coordfs builds. meson.build has them too, except that of glibc, for <sys/pidfd.h>.
 declare -gA DEPS_OLDEST=(["libc6-dev"]=2.36 ["libfuse3-dev"]=3.14 ["libgnutls28-dev"]=3.6.13 ["meson"]=1.0.0)
 
-# Also needed for the short tests: the fast linters, and programs that the tests run.
+# The programs that the short tests call, beside Node.js. None of these packages starts or enables a service.
 DEPS_TEST=(
-	clang-format flake8 man-db groff-base
-	util-linux python3 python3-croniter tzdata python3-jsonschema perl golang-go iproute2 iptables openssl
-	default-jdk-headless ruby php-cli gawk mawk
-	daemontools runit chiark-utils-bin python3-filelock python3-portalocker
-	dash zsh fish bash-completion busybox
-	stress-ng fio strace sqlite3 lockfile-progs procmail liblockfile-bin
-	redis-server rsync git e2fsprogs xxd xz-utils build-essential
-	inotify-tools entr systemd
+	util-linux python3 perl tzdata iproute2 xz-utils dash zsh busybox sqlite3 inotify-tools entr
+	daemontools runit chiark-utils-bin python3-filelock python3-portalocker lockfile-progs procmail liblockfile-bin
+)
+
+DEPS_LINT=(clang-format groff-base) # for the fast linters
+
+# The programs that only the other mount tests call.
+DEPS_PROGRAMS=(
+	man-db python3-croniter python3-jsonschema golang-go iptables openssl default-jdk-headless ruby php-cli gawk mawk
+	fish bash-completion stress-ng fio strace redis-server rsync git e2fsprogs xxd build-essential systemd
 )
 
 # To build the manual as a site: etc/site/build.sh.
@@ -35,7 +37,7 @@ DEPS_SITE=(mkdocs mkdocs-material cmark-gfm mandoc)
 
 # Also needed for the long tests: the second compiler, sanitizers, slow linters, a browser, an emulator, podman, and Debian's tools.
 DEPS_LONG=(
-	clang libclang-rt-dev clang-tidy shellcheck mypy eslint node-typescript
+	clang libclang-rt-dev clang-tidy shellcheck flake8 mypy eslint node-typescript
 	chromium haproxy xfsprogs btrfs-progs gnuplot-nox
 	qemu-system-x86 kmod patchelf podman sudo
 	dpkg-dev debhelper lintian mmdebstrap

@@ -17,7 +17,7 @@ WITHOUT_MOUNTS="cron no_mount api_leases api_tables api_waits coordctl_once coor
 # Not in CI, which has no time for them. The first two lines build a system or boot one. The next two repeat, at length, faults
 # and loads that the generated histories have too. Those of the last line repeat others on Redis, or need an idle machine.
 RELEASE="clean_container containers debian_kernel manual package whole_week
-	filesystems newest_libfuse programs_npm publish site
+	filesystems link_time newest_libfuse programs_npm publish site
 	delegation inotify_kills kill_steps supervisor upgrade_leased
 	api_crowd benchmarks cache_coherence many_waiters slow_link store_bulk
 	store_cache store_queues store_more_replicas proxies_faults bad_server_near bad_server_far"
@@ -38,14 +38,15 @@ ON_CLIENTS="flock_basic queue_basic queue_results cache_durability"
 # very often.
 UNSANITIZED="api_crowd cache_coherence cache_pages cache_writeback delegation leader_kill many_waiters partition queue_failover queue_readers
 	queue_workers queue_idioms programs_languages discovery poor_network bad_server_near bad_server_far help_examples week whole_week
-	archive benchmarks clean_container containers debian_kernel default_container helm_chart inotify_kills kill_steps manual mount_cluster no_mount newest_libfuse package publish readme_tour runner site store_bulk supervisor_limits upgrade upgrade_leased"
+	archive benchmarks clean_container containers debian_kernel default_container helm_chart inotify_kills kill_steps link_time manual mount_cluster no_mount newest_libfuse package publish readme_tour resumed_release runner site store_bulk supervisor_limits upgrade upgrade_leased"
 
 # Those of "quick", which use no program beyond the packages of the build.
 QUICK="as_a_file cache_pages flock_basic forced queue_dead queue_order views"
 
 # They take longest, and begin first, so that none of them runs alone at the end.
 LONGEST="whole_week week clean_container containers package debian_kernel archive kill_steps supervisor store_cache queue_repair default_container dashboard delegation cache_coherence
-	cache_basic store_queues mount_cluster leader_kill record_locks queue_programs queue_whole proxies_quiet clients coordctl options problems"
+	cache_basic store_queues mount_cluster leader_kill record_locks queue_programs queue_whole proxies_quiet clients coordctl options problems
+	partition cron readme_tour no_mount api_leases flock_death name_locks cache_durability queue_jobs programs_flock"
 
 # They build coordfs, which keeps processors busy for minutes, so they get at most half of the processors.
-HEAVY="clean_container package upgrade upgrade_leased"
+HEAVY="clean_container link_time package upgrade upgrade_leased"

@@ -2,6 +2,14 @@
 # builds.sh - the part of tests/run.sh that makes the builds.
 # shellcheck disable=SC2154 # variables of run.sh
 
+GCC_TARGETS=(all)
+
+# The tests use the build of mount-cluster.sh, unless that is or will be another user's, as after sudo.
+GCC_BUILD=build-gcc
+if [ -O build ] || { [ ! -e build ] && [ -O . ]; }; then
+	GCC_BUILD=build
+fi
+
 configure() { # DIR COMPILER OPTION...
 	local dir=$1 compiler=$2 werror=false
 	shift 2
@@ -15,11 +23,13 @@ configure() { # DIR COMPILER OPTION...
 	fi
 }
 
-# Also checks that all generated files are declared as dependencies: if one is not, a first build fails on some
-# machines.
-build_gcc() {
-	configure build-gcc "${CC:-gcc}" -Doptimization=2 && ninja -C build-gcc && ninja -C build-gcc -t missingdeps
-}
+# It has the options of mount-cluster.sh, and takes turns with that script. Another option, even -Werror, would compile the product
+# again. It also checks that all generated files are declared as dependencies: if one is not, a first build fails on some machines.
+build_gcc() (
+	mkdir -p "$GCC_BUILD" && exec 7>"$GCC_BUILD/turn" && flock 7 &&
+		{ [ -f "$GCC_BUILD/build.ninja" ] || meson setup "$GCC_BUILD"; } &&
+		ninja -C "$GCC_BUILD" "${GCC_TARGETS[@]}" && ninja -C "$GCC_BUILD" -t missingdeps
+)
 
 # With sanitizers, optimisation makes the build several times as long. core/ is optimised all the same, and compiles in half
 # the time if UBSan need not go on after a report.
@@ -44,16 +54,22 @@ build_start() {
 	building[$1]=$!
 }
 
-# build_report KIND: a build that fails counts as a failed test, and is then left out.
+# build_report KIND: a build that fails counts as a failed test, and is then left out. In a strict run, a warning of
+# the compiler is a failure too.
 build_report() {
-	local out=$scratch/build-$1.out
+	local out=$scratch/build-$1.out dir=build-$1
 
+	[ "$1" != gcc ] || dir=$GCC_BUILD
 	wait "${building[$1]}" 2>/dev/null || true # bash forgets a child that has ended long ago
 	unset "building[$1]"
 	if [ "$(cat "$scratch/build-$1.rc")" = 0 ]; then
 		{ grep -F 'warning:' "$out" || true; } | tail -n 20 | indent
-		ok "build: $1"
-		builds+=("build-$1")
+		if [ "$STRICT" = 1 ] && grep -q 'warning: .*\[-W' "$out"; then
+			not_ok "build: $1"
+		else
+			ok "build: $1"
+		fi
+		builds+=("$dir")
 	else
 		{ grep -E -A 8 'error:|FAILED:|ERROR:' "$out" || cat "$out"; } | tail -n 60 | indent
 		not_ok "build: $1"

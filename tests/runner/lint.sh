@@ -122,7 +122,7 @@ lint_examples() { python3 -S tests/lib/examples.py "$@"; }
 lint_manual() {
 	local said
 
-	said=$(MANROFFSEQ='' man --warnings -E UTF-8 -l -Tutf8 -Z "$1" 2>&1 >/dev/null)
+	said=$(groff -K utf8 -t -mandoc -w mac -T utf8 -z "$1" 2>&1)
 	echo "$said"
 	[ -z "$said" ]
 }
@@ -229,6 +229,7 @@ lint_report() { # LINTERS NAME
 			not_ok "lint: ${linter//_/-}${faulty:+: $faulty}"
 		elif [ -s "$at.files" ]; then
 			ok "lint: ${linter//_/-} (files: $(wc -l <"$at.files"))"
+			note_passed "lint, sources: $linter"
 		elif [ -z "$2" ]; then
 			not_ok "lint: ${linter//_/-} has found no file to check"
 		fi

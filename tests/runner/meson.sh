@@ -23,17 +23,20 @@ report_skipped_cases() {
 # report_meson BUILD LOG: prints the results from meson's log, which has one JSON object for each test. A name there is
 # "coordfs:SUITE / NAME" or, with newer versions of meson, "SUITE - coordfs:NAME".
 report_meson() {
-	local label result test
+	local name seconds label result test before
 
 	# From a pipe, bash would read each byte with a call of its own.
-	jq -r '"\(.name | sub("coordfs:"; "") | sub(" [/-] "; ": ")) (\(.duration * 10 | round / 10) s\t\(if .returncode == 124 then "TIMEOUT" else .result end)\t\(tojson)"' "$2" >"$scratch/results" ||
+	jq -r '"\(.name | sub("coordfs:"; "") | sub("([+][a-z]+)? [/-] "; ": "))\t\(.duration * 10 | round / 10)\t\(if .returncode == 124 then "TIMEOUT" else .result end)\t\(tojson)"' "$2" >"$scratch/results" ||
 		not_ok "$2 cannot be read"
-	while IFS=$'\t' read -r label result test; do
-		label+=", $1)"
+	while IFS=$'\t' read -r name seconds result test; do
+		label="$name ($seconds s, $1)"
+		before=$failed
+		note_time "$seconds" "$name, $1"
 		case $result in
 		OK)
 			ok "$label"
 			report_skipped_cases "$label" "$test"
+			[ "$failed" != "$before" ] || note_passed "${name/:/, $1:}"
 			;;
 		SKIP) skip "$label: $(jq -j '.stdout // ""' <<<"$test" | tail -n 1)" ;;
 		*)
@@ -46,6 +49,15 @@ report_meson() {
 
 # name_timeouts FILE: saves meson's output, and names a test that has hung without waiting for the others.
 name_timeouts() { tee "$1" | sed -u -n -E 's|^ *[0-9]+/[0-9]+ .*[ :]([^ ]+) +FAIL +([0-9]+).* exit status 124.*|\1 has not ended, and was killed after \2 s|p'; }
+
+# meson_names BUILD SUITE: prints the tests that meson_tests runs if it is given no name.
+meson_names() {
+	if [ "$2" = sim ] && is_sanitized "$1"; then
+		echo "$SHORT_SIMULATIONS"
+	else
+		jq -r --arg suite "coordfs:$2" '.[] | select(.suite | index($suite)) | .name' "$1/meson-info/intro-tests.json"
+	fi
+}
 
 # meson_tests SUITE NAME [OPTION...]: runs the tests on each of `builds`; meson_report prints the results. The time limits are
 # only for tests that hang: on a busy machine any test may take many times as long as usual.

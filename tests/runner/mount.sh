@@ -41,6 +41,13 @@ mount_test() {
 	echo "$rc $((SECONDS - began))" >"$dir.rc"
 }
 
+# mount_test_label BUILD FILE [clients]: prints the label of a whole test, for resume.sh.
+mount_test_label() {
+	local name=${2##*/}
+
+	echo "mount, $1: ${3:+clients_}${name%.sh}"
+}
+
 # mount_label LABEL BUILD: adds the build to the label of a case, which may end with a time: "NAME (3.2 s)".
 mount_label() {
 	case $1 in
@@ -52,7 +59,7 @@ mount_label() {
 # mount_report SLOT BUILD FILE [clients]: prints the results of a mount test. A status other than 0 without a failed case
 # also counts as a failure.
 mount_report() {
-	local dir=$scratch/mount$1 name line rc took before=$failed
+	local dir=$scratch/mount$1 name line rc took before=$failed passed_before=$passed
 	local on=${4:+clients_}
 	name=$on$(basename "$3" .sh)
 
@@ -69,6 +76,8 @@ mount_report() {
 		not_ok "mount: $name ended with status $rc ($2)"
 	fi
 	echo "  $name: $took s"
+	note_time "$took" "mount: $name, $2"
+	[ "$failed" != "$before" ] || [ "$passed" = "$passed_before" ] || note_passed "$(mount_test_label "${@:2}")"
 	sweep "$dir"
 	rm -rf --one-file-system "$dir" "$dir.out" "$dir.rc" || true # the directory of all tests goes at the end
 }
@@ -85,7 +94,9 @@ run_mount() {
 		free+=("$slot")
 	done
 	while read -r build file on; do
-		if [ ! -e "$file" ]; then
+		if ! is_due "$(mount_test_label "$build" "$file" "$on")"; then
+			continue
+		elif [ ! -e "$file" ]; then
 			not_ok "mount: no such test, $file"
 		elif [ -n "$MOUNT_OBSTACLE" ] && ! is_listed "$WITHOUT_MOUNTS" "$file"; then
 			skip "mount: $(basename "$file" .sh): needs mounts ($build)"

@@ -49,25 +49,28 @@ released_unpack() {
 	ln -s -f -n "$(realpath "${builds[0]}")" "$2/$(basename "${builds[0]}")"
 }
 
-released_names() { # DIR
+released_commit() { echo "${COORDFS_RELEASE:-$(awk '$1 == "release" { print $2; exit }' "$DIFFERENCES")}"; }
+
+released_names() { # COMMIT
 	local file
 
-	for file in "$1"/tests/mount/*/*.sh; do
+	for file in $(git ls-tree -r --name-only "$1" tests/mount | grep -x 'tests/mount/[^/]*/[^/]*\.sh'); do
 		is_listed "$RELEASED_LEFT_OUT" "$file" || basename "$file" .sh
 	done
 }
 
 # released_report COMMIT: counts the results that the other runner prints. The output of a case comes before its result.
 released_report() {
-	local line reason said='' has_ended=false
+	local line reason said='' has_ended=false before=$failed ran=false
 
 	while IFS= read -r line; do
 		case $line in
-		"ok "*) ok "${line#ok } of $1" ;;
+		"ok "*) ok "${line#ok } of $1" && ran=true ;;
 		"skip "*) skip "${line#skip } of $1" ;;
 		"not ok "*)
 			if reason=$(released_reason "${line#not ok }"); then
 				echo "differs ${line#not ok } of $1: $reason"
+				ran=true
 			else
 				printf %s "$said"
 				not_ok "${line#not ok } of $1"
@@ -75,6 +78,10 @@ released_report() {
 			;;
 		[0-9]*" passed, "*) has_ended=true ;;
 		*)
+			if [[ $line =~ ^\ \ ([a-z0-9_]+):\ [0-9]+\ s$ ]]; then # the end of a test
+				[ "$failed" != "$before" ] || ! $ran || note_passed "released, $1: ${BASH_REMATCH[1]}"
+				before=$failed ran=false
+			fi
 			said+=$line$'\n'
 			continue
 			;;
@@ -87,20 +94,24 @@ released_report() {
 
 # run_released NAMES: without names, runs all but RELEASED_LEFT_OUT.
 run_released() {
-	local commit=${COORDFS_RELEASE:-$(awk '$1 == "release" { print $2; exit }' "$DIFFERENCES")} dir=$scratch/released
+	local commit names dir=$scratch/released
 
 	[ "${#builds[@]}" != 0 ] || return 0
+	commit=$(released_commit)
 	if ! git cat-file -e "$commit:tests/run.sh" 2>/dev/null; then
 		not_ok "released: git has no commit '$commit' with tests; in a shallow clone, run git fetch --unshallow"
 		return
 	fi
+	# shellcheck disable=SC2046 # several names
+	names=${1:-$(due_names released "$commit" $(released_names "$commit"))}
+	[ -n "$names" ] || return 0
 	released_differences "$commit" >"$scratch/differences"
 	released_unpack "$commit" "$dir"
 	mkfifo "$dir.out"
 	# As a job with a child, cleanup() ends the runner and waits for it.
 	{
 		trap : INT TERM # also after a signal to the whole process group
-		COORDFS_BUILD=$(basename "${builds[0]}") "$dir/tests/run.sh" mount "${1:-$(released_names "$dir")}" ||
+		COORDFS_BUILD=$(basename "${builds[0]}") "$dir/tests/run.sh" mount "$names" ||
 			true # its lines have the results
 	} >"$dir.out" 2>&1 &
 	released_report "$commit" <"$dir.out"

@@ -29,11 +29,19 @@ new_system() {
 	chroot "$root" chown -R "$1:" /src
 }
 
+programs_and_services() {
+	stat -c '%n %i %y' "$root"/src/build/coord{d,ctl}
+	find "$root/etc" -path '*/systemd/*.wants/*' -o -path '*/rc?.d/S*' | sort
+}
+
 # A container needs the machine's network to install packages. So its tests choose their ports by slots that no other test has.
 both_commands_pass() { # OPTION...
+	local before
 	inside "$@" tests/lib/first_command.sh ./mount-cluster.sh
+	before=$(programs_and_services)
 	inside "$@" --env=COORDFS_SLOT=40 --env=COORDFS_JOBS=7 ./tests/run.sh >"$work/said" 2>&1 || { grep -B 50 '^not ok' "$work/said" && false; }
 	tail -n 1 "$work/said" | grep -E '^[0-9]{3,} passed, 0 failed'
+	expect_equal "$before" "$(programs_and_services)" "what the tests must leave alone"
 	note "$(tail -n 1 "$work/said")"
 }
 

@@ -13,7 +13,7 @@ cp -r "$SOURCE/etc/cluster" "$project/etc/"
 cp "$SOURCE/mount-cluster.sh" "$project/"
 cp -r "$SOURCE/tests/run.sh" "$SOURCE/tests/runner" "$project/tests/"
 cp "$SOURCE/tests/mount/lists.sh" "$project/tests/mount/"
-printf '%s\n' "project('p', 'c')" "executable('p', 'p.c')" >"$project/meson.build"
+printf '%s\n' "project('p', 'c')" "executable('coordd', 'p.c')" "executable('coordctl', 'p.c')" >"$project/meson.build"
 printf '%s\n' '#warning "another taste"' 'int main(void) { return 0; }' >"$project/p.c"
 unset COORDFS_BUILD COORDFS_COORDD
 
@@ -31,7 +31,7 @@ named() { sed -n 's/^  \(the .*\)/\1/p' "$work/said" | paste -s -d ';'; }
 
 # So the table of deps.sh is right for each package that this machine has.
 nothing_that_is_there_is_named() {
-	local -a installed all=(gcc "${DEPS_BUILD[@]}" "${DEPS_TEST[@]}" "${DEPS_LONG[@]}" "${DEPS_CONTAINERS[@]}" "${DEPS_KUBERNETES[@]}")
+	local -a installed all=(gcc "${DEPS_BUILD[@]}" "${DEPS_TEST[@]}" "${DEPS_LINT[@]}" "${DEPS_PROGRAMS[@]}" "${DEPS_LONG[@]}" "${DEPS_CONTAINERS[@]}" "${DEPS_KUBERNETES[@]}")
 	deps_have_apt || skip "needs apt, to know what is there"
 	mapfile -t installed < <(printf '%s\n' "${all[@]}" | grep -v -x -F -f <(deps_missing "${all[@]}"))
 	[ "${#installed[@]}" -gt "${#DEPS_BUILD[@]}" ] || fail "only these are installed: ${installed[*]}"
@@ -64,14 +64,36 @@ headers_and_modules_are_looked_for() {
 
 # The project has no tests, so each run fails later.
 a_warning_fails_only_a_strict_run() {
-	without ruby
+	without entr
 	COORDFS_STRICT=0 expect_status 1 "$project/tests/run.sh" >"$work/said" 2>&1
-	grep -x "  the program ruby" "$work/said"
+	grep -x "  the program entr" "$work/said"
 	grep "warning: .*another taste" "$work/said"
 	grep -x "ok build: gcc" "$work/said"
 	grep "^skip lint: " "$work/said"
+	touch "$project/p.c"
 	COORDFS_STRICT=1 expect_status 1 "$project/tests/run.sh" quick >"$work/said" 2>&1
 	grep -x "not ok build: gcc" "$work/said"
+}
+
+# The project's coordd ends at once, so the first command fails after its build.
+both_commands_share_one_build() {
+	local built
+	rm -rf "${project:?}/build"
+	expect_status 1 "$project/mount-cluster.sh" -n 1 --dir "$work/built" --port "$(free_port)" >"$work/said" 2>&1
+	built=$(stat -c '%i %y' "$project"/build/coord{d,ctl})
+	COORDFS_STRICT=1 expect_status 1 "$project/tests/run.sh" quick >"$work/said" 2>&1
+	grep -x "ok build: gcc" "$work/said"
+	expect_equal "$built" "$(stat -c '%i %y' "$project"/build/coord{d,ctl})" "the programs"
+	expect_equal "$project/build" "$(echo "$project"/build*)" "the builds"
+}
+
+the_build_of_another_user_is_left_alone() {
+	[ "$(id -u)" = 0 ] || skip "needs root, to give the build away"
+	rm -rf "${project:?}/build"
+	install -d -o 4711 "$project/build"
+	COORDFS_STRICT=0 expect_status 1 "$project/tests/run.sh" quick >"$work/said" 2>&1
+	[ -x "$project/build-gcc/coordd" ]
+	rmdir "$project/build"
 }
 
 only_an_expected_skip_passes_in_ci() {
@@ -152,4 +174,4 @@ a_user_without_fusermount3_gets_to_the_installation() {
 run_cases no_package_is_removed an_old_library_is_named_before_anything_is_installed the_oldest_versions_are_those_of_the_build \
 	a_user_without_fusermount3_gets_to_the_installation \
 	nothing_that_is_there_is_named both_scripts_name_what_the_build_lacks headers_and_modules_are_looked_for \
-	a_warning_fails_only_a_strict_run only_an_expected_skip_passes_in_ci
+	a_warning_fails_only_a_strict_run both_commands_share_one_build the_build_of_another_user_is_left_alone only_an_expected_skip_passes_in_ci
