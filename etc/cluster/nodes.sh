@@ -84,20 +84,22 @@ node_report() {
 
 raft_status() { node_report "$1" raft /raft/status; } # N
 
-# says N FILTER: does the node's status/raft pass the filter? If this call is killed while it waits for the answer, the
-# next one need not: see take_turn().
+# says N FIELD...: does the node answer, and are these numbers of its status/raft above 0? This is polled, and jq is slow to
+# start. If this call is killed while it waits for the answer, the next one need not: see take_turn().
 says() {
-	(
-		exec 8>&-
-		raft_status "$1" | jq -e "$2" >/dev/null 2>&1
-	)
+	local report field
+
+	report=$(exec 8>&- && raft_status "$1" 2>/dev/null) || return 1
+	for field in "${@:2}"; do
+		[[ $report =~ \"$field\":[[:space:]]*[1-9] ]] || return 1
+	done
 }
 
 # is_ready N: the node answers, and can hold locks.
-is_ready() { says "$1" '.leader > 0 and .lease_ms > 0'; }
+is_ready() { says "$1" leader lease_ms; }
 
 # is_answering N: the node answers.
-is_answering() { says "$1" .; }
+is_answering() { says "$1"; }
 
 node_log_tail() {
 	local log=$dir/node$1/coordd.log
