@@ -1,12 +1,11 @@
 #!/usr/bin/env bash
 # run.sh - installs what is missing on Debian, builds, runs tests, and prints a summary.
 #
-# The short tests need one optimised build with gcc, as users get it: unit tests, fuzz corpora, a few simulations, some mount
-# tests of every feature, and the fast linters. The long tests add the generated histories, the other simulations and mount
+# The short tests use the build of mount-cluster.sh, optimised as users get it: unit tests, fuzz corpora, a few simulations, some
+# mount tests of every feature, and the fast linters. The long tests add the generated histories, the other simulations and mount
 # tests, and the slow linters. They also make a build with clang, ASan, UBSan and the costly assertions, for the unit tests
 # and some mount tests of each part. Before a release, nearly all mount tests run on that build too, and so do those that
-# take minutes. tests/mount/lists.sh says which mount test runs where. Linters and simulations use the processor time that the
-# other tests leave. The parts of this script are in tests/runner/.
+# take minutes. tests/mount/lists.sh says which mount test runs where. The parts of this script are in tests/runner/.
 #
 # Each version of a compiler or a linter has other complaints. So they count only with the versions of CI: see
 # COORDFS_STRICT.
@@ -28,9 +27,9 @@ usage: tests/run.sh [long|all|release|quick|kubernetes]
        tests/run.sh histories [--minutes N | --seed N]
 
 Installs what is missing, builds, runs the tests and prints a line for each: ok, not ok or skip. Ends with
-the names of the skipped and the failed tests, "N passed, N failed", and status 0 if none failed. What a
-test said is shown if it fails. Twice a minute, a line says what is running. A unit test that hangs is
-ended within three minutes, plus the time in which it waits for a processor.
+the five slowest tests, the skipped and the failed ones, "N passed, N failed", and status 0 if none failed.
+What a test said is shown if it fails. Twice a minute, a line says what is running. A unit test that
+hangs is ended within three minutes, plus the time in which it waits for a processor.
 
 Without an argument, it runs the short tests. "long" runs the generated histories, the slow linters, and
 most other simulations and mount tests. It also runs the unit tests and some mount tests under sanitizers, and
@@ -43,7 +42,8 @@ coordctl run on nodes without mounts, and the cases that need a mount are skippe
 "release" is "all" with the rest, and takes hours on two cores: the package, containers, an old kernel, the
 longest fault tests, more histories, and the simulator's planted bugs. Nearly all mount tests also run under
 sanitizers, all those of locks, queues, values and programs on client mounts, and those of queues and values
-on Redis.
+on Redis. Called again, it goes on where it was stopped: a test that has passed is not repeated while the
+programs and the test are unchanged. Its last lines name the tests that are left.
 
 "released" runs the mount tests of the last release, from the history of git, against the new programs, as
 "release" does at its end. Only the cases in tests/release/differences.txt may fail.
@@ -66,8 +66,9 @@ values and takeover, which takes hours. "release" runs a few of them, as the mou
 
 environment:
   COORDFS_BUILD     test this build directory as it is: install, configure and build nothing
-  COORDFS_STRICT    1: a compiler's warning is a failure, and the linters run. 0: warnings are only shown, and the
-                    linters run only for "lint" (default: 1 on Debian 12 for x86-64 without CC and CFLAGS, as in CI)
+  COORDFS_STRICT    1: a warning of what is compiled is a failure, and the linters run. 0: warnings are only
+                    shown, and the linters run only for "lint" (default: 1 on Debian 12 for x86-64 without CC and
+                    CFLAGS, as in CI)
   COORDFS_EXPECTED_SKIPS  a file such as .ci/expected-skips: a skip for any other reason is a failure
   COORDFS_SLOT      mount tests choose ports by it: another number for each run at the same time (default 0)
   COORDFS_JOBS      so many mount tests run at a time (default: three more than there are processors, five
@@ -225,7 +226,6 @@ install_for() {
 
 	[ "$1" = quick ] || packages+=("${DEPS_TEST[@]}")
 	[ "$1" = quick ] || command -v node >/dev/null || packages+=(nodejs)
-	[[ $1$STRICT == @(quick?|short0) ]] || packages+=("${DEPS_LINT[@]}")
 	# shellcheck disable=SC2207 # names of packages
 	[[ $1 == @(quick|short) ]] || packages+=($(deps_node) "${DEPS_PROGRAMS[@]}")
 	# shellcheck disable=SC2207

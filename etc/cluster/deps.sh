@@ -24,11 +24,9 @@ DEPS_TEST=(
 	daemontools runit chiark-utils-bin python3-filelock python3-portalocker lockfile-progs procmail liblockfile-bin
 )
 
-DEPS_LINT=(clang-format groff-base) # for the fast linters
-
 # The programs that only the other mount tests call.
 DEPS_PROGRAMS=(
-	man-db python3-croniter python3-jsonschema golang-go iptables openssl default-jdk-headless ruby php-cli gawk mawk
+	man-db groff-base python3-croniter python3-jsonschema golang-go iptables openssl default-jdk-headless ruby php-cli gawk mawk
 	fish bash-completion stress-ng fio strace redis-server rsync git e2fsprogs xxd build-essential systemd
 )
 
@@ -37,7 +35,7 @@ DEPS_SITE=(mkdocs mkdocs-material cmark-gfm mandoc)
 
 # Also needed for the long tests: the second compiler, sanitizers, slow linters, a browser, an emulator, podman, and Debian's tools.
 DEPS_LONG=(
-	clang libclang-rt-dev clang-tidy shellcheck flake8 mypy eslint node-typescript
+	clang libclang-rt-dev clang-format clang-tidy shellcheck flake8 mypy eslint node-typescript
 	chromium haproxy xfsprogs btrfs-progs gnuplot-nox
 	qemu-system-x86 kmod patchelf podman sudo
 	dpkg-dev debhelper lintian mmdebstrap

@@ -36,9 +36,10 @@ declare -A LINTERS=(
 	[clang_tidy]='8 \.c$'
 )
 
-FAST_LINTERS="clang_format includes unit_list mount_lists repeatable draws calls empty_checks guarantees guesses old_releases mirrors markdown manual"
+# The fast linters need no package of their own.
+FAST_LINTERS="includes unit_list mount_lists repeatable draws calls empty_checks guarantees guesses old_releases mirrors markdown"
 FAST_LINTERS+=" message_types messages advice examples"
-SLOW_LINTERS="flake8 mypy eslint tsc site clang_tidy" # and one of the two for shell scripts
+SLOW_LINTERS="clang_format manual flake8 mypy eslint tsc site clang_tidy" # and one of the two for shell scripts
 ! command -v actionlint >/dev/null || SLOW_LINTERS+=" actionlint"
 
 # --- the linters --------------------------------------------------------------------------------
@@ -122,7 +123,7 @@ lint_examples() { python3 -S tests/lib/examples.py "$@"; }
 lint_manual() {
 	local said
 
-	said=$(groff -K utf8 -t -mandoc -w mac -T utf8 -z "$1" 2>&1)
+	said=$(MANROFFSEQ='' man --warnings -E UTF-8 -l -Tutf8 -Z "$1" 2>&1 >/dev/null)
 	echo "$said"
 	[ -z "$said" ]
 }

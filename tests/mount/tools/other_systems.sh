@@ -31,7 +31,7 @@ named() { sed -n 's/^  \(the .*\)/\1/p' "$work/said" | paste -s -d ';'; }
 
 # So the table of deps.sh is right for each package that this machine has.
 nothing_that_is_there_is_named() {
-	local -a installed all=(gcc "${DEPS_BUILD[@]}" "${DEPS_TEST[@]}" "${DEPS_LINT[@]}" "${DEPS_PROGRAMS[@]}" "${DEPS_LONG[@]}" "${DEPS_CONTAINERS[@]}" "${DEPS_KUBERNETES[@]}")
+	local -a installed all=(gcc "${DEPS_BUILD[@]}" "${DEPS_TEST[@]}" "${DEPS_PROGRAMS[@]}" "${DEPS_LONG[@]}" "${DEPS_CONTAINERS[@]}" "${DEPS_KUBERNETES[@]}")
 	deps_have_apt || skip "needs apt, to know what is there"
 	mapfile -t installed < <(printf '%s\n' "${all[@]}" | grep -v -x -F -f <(deps_missing "${all[@]}"))
 	[ "${#installed[@]}" -gt "${#DEPS_BUILD[@]}" ] || fail "only these are installed: ${installed[*]}"
