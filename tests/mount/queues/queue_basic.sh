@@ -352,22 +352,51 @@ what_was_taken_by_mistake_can_be_put_back() {
 	expect_no_output "what is kept if that is switched off" cat "$file@taken"
 }
 
-# Programs such as ffmpeg and ssh read their standard input, and must not take jobs from it. Tests the loop from
-# the guide.
+# guides_loop NAME WORK: prints a script with the loop of the guide, for this queue. WORK is the body of its function `resize`.
+guides_loop() {
+	echo "resize() { $2; }"
+	sed -n '/^( exec </,/done )$/p' "$SOURCE/docs/guide/jobs.md" | sed "s,/mnt/coord/queues/images,$(queue 1 "$1"),"
+}
+
+need_manual() { [ -e "$SOURCE/docs/guide/jobs.md" ] || skip "no manual"; }
+
+# Programs such as ffmpeg and ssh read their standard input, and must not take jobs from it.
 # Checks J28.
 work_that_reads_its_input_takes_no_job() {
-	local loop
-	[ -e "$SOURCE/docs/guide/jobs.md" ] || skip "no manual"
-	loop=$(sed -n '/^( exec </,/done )$/p' "$SOURCE/docs/guide/jobs.md")
+	need_manual
 	seq 5 >"$(queue 1 greedy)"
-	# shellcheck disable=SC2317 # the loop calls it
-	resize() {
-		cat >/dev/null
-		echo "$1"
-	}
-	export -f resize
-	timeout $((20 * SLOW)) bash -c "${loop/\/mnt\/coord\/queues\/images/$(queue 1 greedy)}" >"$work/jobs"
+	# shellcheck disable=SC2016 # the loop's shell expands it
+	timeout $((20 * SLOW)) bash -c "$(guides_loop greedy 'cat >/dev/null; echo "$1"')" >"$work/jobs"
 	expect_equal "1 2 3 4 5" "$(xargs <"$work/jobs")" "jobs that were worked on"
+}
+
+the_guides_loop_fails_without_its_queue() {
+	local shell
+	need_manual
+	for shell in bash dash; do
+		expect_failure "$shell" -c "$(guides_loop misspelt 'echo work')" <<<"no job" >"$work/jobs"
+		expect_no_output "the work of $shell" cat "$work/jobs"
+	done
+}
+
+# Each byte but NUL and the newline begins and ends one job. The work itself keeps the locale of the worker.
+the_guides_loop_passes_each_line_on_as_it_is() {
+	local shell locale byte octal
+	need_manual
+	for byte in {1..9} {11..255}; do
+		printf -v octal '\\0%o' "$byte"
+		printf '%b\n' "${octal}job$octal"
+	done >"$work/lines"
+	printf '\n*\nhalf a euro \342\202\nlast\n' >>"$work/lines"
+	for shell in bash dash; do
+		for locale in C C.UTF-8; do
+			cat "$work/lines" >"$(queue 1 bytes)"
+			# shellcheck disable=SC2016 # the loop's shell expands it
+			LC_ALL=$locale timeout $((20 * SLOW)) "$shell" -c "$(guides_loop bytes 'printf "%s %s\n" "$LC_ALL" "$1"')" >"$work/jobs"
+			LC_ALL=C sed "s/^/$locale /" "$work/lines" | cmp - "$work/jobs"
+			rm "$(queue 1 bytes)"
+		done
+	done
 }
 
 # Each node finds no queue, and asks for one. All but the first then have to open the queue that exists.
@@ -392,6 +421,8 @@ run_cases \
 	writers_that_make_a_queue_at_once_share_it \
 	what_was_taken_by_mistake_can_be_put_back \
 	work_that_reads_its_input_takes_no_job \
+	the_guides_loop_fails_without_its_queue \
+	the_guides_loop_passes_each_line_on_as_it_is \
 	every_node_knows_how_much_goes_on \
 	poll_tells_of_messages_and_of_room \
 	lines_come_out_in_order_elsewhere \

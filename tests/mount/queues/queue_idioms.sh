@@ -71,7 +71,7 @@ SHELL_TRAP='[ "$1" != slow ] || trap "sleep 0.4" EXIT'
 shells_are_safe() {
 	local shell
 	for shell in bash dash; do
-		is_safe "$shell-exec" 'exec < NAME' "$shell" -c "$SHELL_TRAP; exec <\"\$0\"; while read -r job; do $SHELL_JOB; done"
+		is_safe "$shell-exec" 'while IFS= LC_ALL=C read -r' "$shell" -c "$SHELL_TRAP; exec <\"\$0\" || exit; while IFS= LC_ALL=C read -r job; do $SHELL_JOB; done"
 		is_safe "$shell" 'done < NAME' "$shell" -c "$SHELL_TRAP; while read -r job; do $SHELL_JOB; done <\"\$0\""
 	done
 }
