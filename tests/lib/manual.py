@@ -4,6 +4,7 @@
   show NAME         prints a block. "tour": all those of the pages about locks, jobs and values
   extract DIR       writes each block that `show` knows to DIR/NAME. That of a proxy has its language as its name
   names             prints the names of all units, crontabs and recipes
+  services          prints the names of the guide's commands that run until they are stopped
   check INSTALLED   looks for faults that need no systemd. INSTALLED lists the files that meson installs
 """
 
@@ -25,6 +26,7 @@ SCHEDULE = rf"(?:{FIELDS}|@(?:reboot|hourly|daily|midnight|weekly|monthly|yearly
 SETTING = r"\[(?:Unit|Service|Timer|Path|Install)\]$|(?:Exec[A-Za-z]+|CRON_\w+)=[^`\s]"
 # At the start of a line, of code within a line, or of an example of a manual page.
 UNIT_OR_CRONTAB = re.compile(rf"(?:^ *|(?<!\S)`|^\.Dl )(?:{SCHEDULE}[a-z/.]|{SETTING})", re.M)
+LONG_RUNNING = re.compile(r"^(exec |ExecStart=)?coordctl (queue run|lock run|value run|watch) |^while sleep ", re.M)
 BIN_DIRS = {"the package": "/usr/bin", "the archive": "/usr/local/bin"}
 CRON_PATH = "/usr/bin:/bin"
 OF_ONE_INSTALLATION = {"install.md", "compatibility.md", "systems.md"}
@@ -66,6 +68,12 @@ def names():
             if b.is_unit_or_crontab() or (b.page in RECIPES and b.language not in ("yaml", "console"))}
 
 
+def services():
+    """The blocks of the tour end by themselves."""
+    return {b.name or f"a block of {b.page.name}" for b in BLOCKS
+            if b.page.parent.name == "guide" and b.name != "tour" and LONG_RUNNING.search(b.text)}
+
+
 def block_faults(block):
     use = rf"\b(block|save \S+) {re.escape(block.name)}(?![\w.-])"
     if not block.name or not any(re.search(use, part.read_text()) for part in TEST_PARTS):
@@ -104,6 +112,8 @@ elif sys.argv[1] == "extract":
     extract(Path(sys.argv[2]))
 elif sys.argv[1] == "names":
     print(*sorted(names()), sep="\n")
+elif sys.argv[1] == "services":
+    print(*sorted(services()), sep="\n")
 else:
     files = Path(sys.argv[2]).read_text().splitlines()
     found = [f"{page.relative_to(SOURCE)}: {fault}" for page in PAGES for fault in page_faults(page, files)]

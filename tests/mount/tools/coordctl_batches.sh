@@ -532,7 +532,7 @@ the_recipe_transcodes_a_directory() {
 		PATH=$PWD/bin:$PATH COORDFS_SOCKET=$cluster/node$node/http.sock "${user[@]}" bash -c "exec $(block transcode-worker)" &
 	done
 	PATH=$PWD/bin:$PATH "${user[@]}" bash -e -c "$(block transcode)"
-	for name in "${names[@]}"; do du -h "$videos/$name.webm" | cut -f 2-; done | cmp - <(cut -f 2- sizes.txt)
+	for name in "${names[@]}"; do du -h "$videos/$name.mov.webm" | cut -f 2-; done | cmp - <(cut -f 2- sizes.txt)
 }
 
 (umask 077 && echo a-token-for-the-proxy >"$work/http-token")

@@ -277,12 +277,11 @@ videos_are_transcoded_on_other_machines() {
 	touch "$shared/videos/"{"a b",q3}.mov
 	for i in 2 3; do
 		stand_in "$i" ffmpeg 'grep -q q || cp "$5" "$6"'
-		save "$i" transcode-worker /usr/local/bin/videos
-		unit "$i" videos "$(block script-lines)"
+		unit "$i" videos "ExecStart=$(block transcode-worker)"
 		at "$i" systemctl enable --now videos
 	done
 	run 1 transcode videos=/shared/videos
-	expect_equal "/shared/videos/a b.webm,/shared/videos/q3.webm" "$(at 1 cut -f 2 sizes.txt | paste -s -d ,)" "the results"
+	expect_equal "/shared/videos/a b.mov.webm,/shared/videos/q3.mov.webm" "$(at 1 cut -f 2 sizes.txt | paste -s -d ,)" "the results"
 	for i in 2 3; do
 		at "$i" systemctl disable --now videos
 	done

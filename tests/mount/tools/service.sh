@@ -139,6 +139,12 @@ on_own_machine() {
 # With the unit, and with services as docs/guide/services.md has them, which here also depend on coordd.
 kills_of_coordd_end_no_service_and_no_lock() { on_own_machine kills.sh "$SOURCE" "$BUILD" $((5 * SLOW))s; }
 
+the_guides_commands_do_their_work_under_its_unit() {
+	python3 "$SOURCE/tests/lib/manual.py" extract "$work/blocks"
+	python3 "$SOURCE/tests/lib/manual.py" services >"$work/services"
+	on_own_machine guide.sh "$work/blocks" "$work/services" "$BUILD"
+}
+
 one_command_adds_a_second_cluster() {
 	meson install -C "$BUILD" --no-rebuild --quiet --destdir "$work/installed"
 	mkdir "$work/scratch"
@@ -240,6 +246,7 @@ run_cases \
 	init_works_under_any_prefix \
 	the_unit_is_as_systemd_wants_it \
 	kills_of_coordd_end_no_service_and_no_lock \
+	the_guides_commands_do_their_work_under_its_unit \
 	one_command_adds_a_second_cluster \
 	a_name_that_is_not_known_yet_is_asked_for_again \
 	a_node_warns_if_it_leaves_out_a_family \
