@@ -31,8 +31,8 @@ def sources() -> list[Path]:
 
 
 def needs_navigation(source: Path) -> bool:
-    """Decisions have their own index. A page "Moved" only serves the links that released programs print."""
-    return source.parent.name != "decisions" and not source.read_text().startswith("# Moved\n")
+    """Decisions have their own index."""
+    return source.parent.name != "decisions"
 
 
 def unlisted_pages() -> list[str]:
