@@ -221,6 +221,37 @@ a_push_does_not_take_a_removed_queue_for_done() {
 	grep away said
 }
 
+# passes ID STATE [LISTING]: waits until the job of the queue "drawn" is in this state, and notes the state.
+passes() {
+	wait_until 10 eval "{ ctl queue show drawn $1 || true; } | grep '^state: *$2'"
+	[ $# = 2 ] || ctl queue "$3" drawn | grep -w "$1"
+	echo "$2" >>states
+}
+
+a_job_passes_the_states_of_the_guides_drawing() {
+	local id drawing=$SOURCE/docs/pictures/job.svg
+	[ -e "$drawing" ] || skip "no manual"
+	in_new_dir
+	ctl queue set --backoff 1h --max-deliveries 2 --keep-results 1h drawn
+	id=$(push_id drawn job)
+	passes "$id" waiting peek
+	coordctl queue run -1 drawn -- sh -c ". '$work/stubborn'; exit 3" &
+	has_begun
+	passes "$id" "in flight" workers
+	touch go
+	expect_status 3 wait $!
+	passes "$id" delayed delayed
+	ctl queue requeue drawn "$id"
+	expect_status 3 ctl queue run -1 drawn -- sh -c 'exit 3'
+	passes "$id" dead dead
+	ctl queue requeue drawn
+	ctl queue run -1 drawn -- true
+	passes "$id" "done"
+	ctl queue set --keep-results 0 drawn
+	passes "$id" gone
+	expect_equal "$(sort states)" "$(sed -n 's/.*class="state">\([^<]*\)<.*/\1/p' "$drawing" | sort)" "the states of the drawing"
+}
+
 a_job_is_shown_wherever_it_is() {
 	local id long
 	in_new_dir
@@ -372,6 +403,7 @@ run_cases \
 	a_push_waits_for_its_own_jobs \
 	a_push_does_not_take_a_removed_dead_letter_for_done \
 	a_push_does_not_take_a_removed_queue_for_done \
+	a_job_passes_the_states_of_the_guides_drawing \
 	a_job_is_shown_wherever_it_is \
 	each_message_has_its_own_reason \
 	a_reason_of_release_0_2_0_is_shown \
