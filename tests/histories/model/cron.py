@@ -59,7 +59,7 @@ def a_time_is_missed_only_for_a_reason(h):
                     yield Finding(f"the time {time} has no run, although a scheduler was free", [service])
 
 
-@rule("L11")
+@rule("L11", "L27")
 def only_a_run_that_was_cut_short_is_repeated(h):
     """A job without retries runs again for the same time only if its run, or the record of its end, was cut short."""
     for time, runs in h.by("time", "cron_run").items():
@@ -69,7 +69,7 @@ def only_a_run_that_was_cut_short_is_repeated(h):
             was_stopped = any(stop.machine == first.machine and stop.began <= end and first.began <= stop.end
                               for stop in of(h, first.tab, "cron_stop"))
             has_timed_out = h.in_failover(first.began, end) and covers(logged(h, first.tab, "lost"), time)
-            if h.judges(first, L11=not first.ok or was_stopped, L23=h.harmed(first.machine, first.began, end),
+            if h.judges(first, L27=not first.ok or was_stopped, L23=h.harmed(first.machine, first.began, end),
                         C10=has_timed_out) and second:
                 yield Finding(f"the time {time} has a second run", [first, second])
     for restored in h.calls("cron_restored"):

@@ -75,7 +75,7 @@ a_failure_is_told_once_and_so_is_its_end() {
 	status_file 1 problems | jq -e '.total > 0' || ctl status --check # the kernel may lack something
 }
 
-# Checks L11.
+# Checks L11, L27.
 a_run_whose_machine_dies_is_repeated() {
 	local first second
 	begin

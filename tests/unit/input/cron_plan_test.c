@@ -289,7 +289,7 @@ static void a_file_that_is_older_than_the_restore_runs_no_past_time(void **state
 	assert_int_equal(missed_at_turn(0), START - 1 + HOUR);
 }
 
-/* Checks L11. */
+/* Checks L11, L28. */
 static void a_late_edit_has_its_times_reported(void **state)
 {
 	static const char *const before[] = {
