@@ -96,6 +96,21 @@ static uint64_t tell_kept(const struct answer *a, const char *queue)
 	return n;
 }
 
+/* The answer to a requeue says that the queue is full only if no message has moved. */
+static _Noreturn void fail_for_the_rest(const char *queue, unsigned long long n, bool requeue)
+{
+	const char *plural = n == 1 ? "" : "s";
+
+	if (requeue) {
+		ctl_fail(CTL_NO,
+			"%s: cannot requeue %llu message%s: either the queue is full, or it has no "
+			"dead or delayed message with such an id. See 'coordctl queue show'",
+			queue, n, plural);
+	}
+	ctl_fail(CTL_NO, "%s: cannot remove %llu message%s: the queue has no such id", queue, n,
+		plural);
+}
+
 /* `words`: the queue, and at least one id. */
 static int move_some(const struct ctl *ctl, char **words, bool requeue)
 {
@@ -116,11 +131,7 @@ static int move_some(const struct ctl *ctl, char **words, bool requeue)
 	}
 	print_count(ctl, requeue ? "requeued" : "removed", count);
 	if (count + kept < n) {
-		const size_t unknown = (size_t)(n - count - kept);
-
-		ctl_fail(CTL_NO, "%s: %zu of the ids %s of no %s", words[0], unknown,
-			unknown == 1 ? "is" : "are",
-			requeue ? "dead or delayed message, or the queue is full" : "message");
+		fail_for_the_rest(words[0], n - count - kept, requeue);
 	}
 	return count == n ? CTL_OK : CTL_NO;
 }

@@ -211,9 +211,11 @@ a_message_has_one_id() {
 	wait_until 10 attr_is "$(queue 1 single)" depth 2
 	expect_equal "$other $id" "$(ids peek single)" "the requeued jobs"
 	answers 200 "[.messages[].id] == [\"$id\"]" post 1 /queue/peek "{\"queue_name\":\"single\",\"after\":\"$other\"}"
-	expect_status 1 ctl queue requeue single "$id"
+	expect_status 1 ctl queue requeue single "$id" "$other" 2>"$work/said"
+	grep 'single: cannot requeue 2 messages: .* no dead or delayed message with such an id' "$work/said"
 	ctl queue remove single "$id"
-	expect_status 1 ctl queue remove single "$id"
+	expect_status 1 ctl queue remove single "$id" 2>"$work/said"
+	grep 'single: cannot remove 1 message: the queue has no such id' "$work/said"
 	set_attr "$(queue 1 single)" remove "$other"
 	expect_failure set_attr "$(queue 1 single)" remove "$other"
 	expect_failure set_attr "$(queue 1 single)" remove all
