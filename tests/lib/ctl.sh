@@ -24,6 +24,9 @@ below() {
 # in_new_dir: goes to a directory that only this case uses.
 in_new_dir() { cd "$(mktemp -d "$work/case.XXXXXX")" || return; }
 
+# noon_zone: prints a value of TZ in which it is between noon and one o'clock now, so that no day ends during a test.
+noon_zone() { echo "DAY$(($(date -u +%-H) - 12))"; }
+
 lines_are() { [ "$(paste -s -d ' ' "$1")" = "$2" ]; } # FILE LINES
 
 # Below a shell, in a session of its own, it writes its pid to `pid` and each SIGTERM to `signals`, and ends only when there

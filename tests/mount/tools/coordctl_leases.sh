@@ -216,6 +216,8 @@ begin() {
 # All commands begin at node 1. Its session has ended when its flock is free.
 commands_and_waiters_go_on_without_their_node() { # stop | kill | pause
 	local runners=() runner
+	local -x TZ
+	TZ=$(noon_zone)
 	in_new_dir
 	wait_until 20 all_are_ready
 	begin plain "plain-$1"

@@ -7,8 +7,8 @@
 # shellcheck source=tests/lib/ctl.sh
 . "$(dirname "$0")/../../lib/ctl.sh"
 
-# A time zone in which this test begins at noon, so that no day ends meanwhile.
-export TZ="DAY$(($(date -u +%-H) - 12))"
+TZ=$(noon_zone)
+export TZ
 
 daily() { ctl lock run --once-per day "$@"; }
 
@@ -117,12 +117,14 @@ periods_have_one_name_and_begin_on_time() {
 	expect_status 2 daily --max 2 bad true
 }
 
-# In this zone, summer time ends today at 1:00, and the clocks go back to 0:00.
+# In this zone, summer time ends today at 1:00, and the clocks go back to 0:00. It is a file, because a rule in TZ
+# cannot have a change on every day of the year.
 a_day_with_two_midnights_begins_at_the_first() {
-	local west=$((${TZ#DAY})) today=$(($(date +%-j) - 1)) midnight
+	local east=$((-(${TZ#DAY}))) midnight
 	midnight=$(date -d 0:00 +%s)
-	[ "$today" -ge 2 ] || skip "the rule of the zone needs two days before this one"
-	TZ="STD${west}DST,$((today - 2))/0,$today/1" daily twice true
+	printf '%s\n' "Zone Twice $east - STD 2000" "$east 1 DST $(date '+%Y %b %-d') 1:00" "$east - STD" |
+		PATH=$PATH:/usr/sbin zic -d "$work" -
+	TZ=$work/Twice daily twice true
 	expect_equal $((midnight - 3600)) "$(field twice period)" "the start"
 }
 

@@ -189,9 +189,10 @@ advice_can_be_pasted() {
 	done
 }
 
-# A client has no bytes of values. The zone is one in which no day ends meanwhile.
+# A client has no bytes of values.
 a_periodic_job_that_fails_or_stays_away() {
-	local -x TZ="DAY$(($(date -u +%-H) - 12))"
+	local -x TZ
+	TZ=$(noon_zone)
 	in_new_dir
 	expect_status 3 ctl_on 2 lock run --once-per month dump -- sh -c 'exit 3'
 	appears 1 periodic_job 'periodic job once-per-month/dump: its last run failed'
