@@ -9,6 +9,7 @@
 #   COORDFS_BUILD  build directory whose coordd and tools are tested (default build)
 #   COORDFS_SLOW   factor for all time limits (default 1; more under sanitizers)
 #   COORDFS_STORE  where messages and values are, as for mount-cluster.sh --store (default: in the log)
+#   COORDFS_STORE_INLINE  coordd's --store-inline, to repeat a test of small messages or values with their bytes in the store
 #   COORDFS_ON_CLIENTS  1: the mounts of the test are client mounts; see on_clients.sh
 #   COORDFS_CASES  only the cases whose names match this regular expression run (default: all)
 #   COORDFS_SEED   of RANDOM in each case. A job in the background calls seed_random
@@ -246,10 +247,8 @@ cluster_up() {
 	need_fuse
 	has_mounts || options+=(--no-mount)
 	port=$(free_port)
-	if [ -n "${COORDFS_STORE:-}" ]; then
-		options+=(--store "$COORDFS_STORE")
-		set -- --store-inline 0 "$@" # keep even small messages in the store
-	fi
+	[ -z "${COORDFS_STORE:-}" ] || options+=(--store "$COORDFS_STORE")
+	[ -z "${COORDFS_STORE_INLINE:-}" ] || set -- --store-inline "$COORDFS_STORE_INLINE" "$@"
 	if ! mc up -n "$count" --port "$port" --http-port $((port + 16)) "${options[@]}" -- "$@" >"$work/up.log" 2>&1; then
 		sed 's/^/  /' "$work/up.log"
 		echo "not ok $NAME: a cluster of $count nodes comes up"
@@ -264,6 +263,9 @@ lock() { echo "$cluster/mnt$1/locks/$2"; } # NODE NAME
 queue() { echo "$cluster/mnt$1/queues/$2"; } # NODE NAME
 
 value() { echo "$cluster/mnt$1/cache/$2"; } # NODE NAME
+
+# bulky WORD...: prints a message for each word. By default, only messages of more than 32 bytes go to Redis.
+bulky() { env printf '%s is long enough to go to the store\n' "$@"; } # the builtin would push each line alone
 
 socket() { echo "$cluster/node$1/http.sock"; } # NODE
 

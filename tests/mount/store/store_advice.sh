@@ -28,7 +28,7 @@ jobs_are() { expect_equal "$1" "$(sort -n "$(queue 1 jobs@drain)")" "the jobs"; 
 an_unsafe_redis_becomes_safe_and_keeps_its_data() {
 	local command
 	begin_with "appendonly no" "appendfsync everysec" "no-appendfsync-on-rewrite yes"
-	seq 20 >"$(queue 1 jobs)"
+	bulky {1..20} >"$(queue 1 jobs)"
 	redis 1 save
 	drop redis1
 	serve_again 1
@@ -41,13 +41,13 @@ an_unsafe_redis_becomes_safe_and_keeps_its_data() {
 	goes 1 store_unsafe
 	drop redis1
 	serve_again 1
-	jobs_are "$(seq 20)"
+	jobs_are "$(bulky {1..20})"
 	redis 1 config get appendfsync | grep -x always
 }
 
 lost_bytes_come_back_from_a_backup_and_newer_ones_stay() {
 	begin_with
-	seq 3 >"$(queue 1 jobs)"
+	bulky {1..3} >"$(queue 1 jobs)"
 	ctl queue set jobs --max-deliveries 1
 	mkdir backup
 	redis 1 --rdb backup/dump.rdb
@@ -55,14 +55,14 @@ lost_bytes_come_back_from_a_backup_and_newer_ones_stay() {
 	jobs_are ""
 	appears 1 store_missing 'store: on node 1, .*not found in Redis'
 	wait_until 10 eval "[ \"\$(queue_attribute 1 jobs@dead depth)\" = 3 ]"
-	echo 4 >"$(queue 1 jobs)"
+	bulky 4 >"$(queue 1 jobs)"
 	redis-server --bind 127.0.0.1 --port $((base + 1)) --dir backup --appendonly no >>"$work/redis.log" &
 	wait_until 10 redis-cli -e -p $((base + 1)) dbsize
 	for _ in 1 2; do
 		backup_port=$((base + 1)) master_host=127.0.0.1 master_port=$base follow_manual migrate
 	done
 	ctl queue requeue jobs
-	jobs_are "$(seq 4)"
+	jobs_are "$(bulky {1..4})"
 }
 
 a_full_redis_refuses_values_until_it_has_room() {
@@ -132,8 +132,8 @@ a_clean_stop_loses_no_closed_write() {
 	head -c 100000 /dev/urandom >bytes
 	stop_while_frozen cp bytes "$(value 1 closed)"
 	cmp bytes "$(value 1 closed)"
-	stop_while_frozen close_half_line half
-	jobs_are half
+	stop_while_frozen close_half_line "$(bulky half)"
+	jobs_are "$(bulky half)"
 	wait_until 10 bypassed_is = 100000
 }
 

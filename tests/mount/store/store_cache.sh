@@ -10,6 +10,7 @@ if ! command -v redis-server >/dev/null; then
 	echo "skip store_cache: no redis-server"
 	exit 0
 fi
+export COORDFS_STORE_INLINE=0 # few of their bytes would go to Redis otherwise
 rc=0
 for name in cache_basic cache_small cache_durability cache_options; do
 	COORDFS_VALUES=${COORDFS_VALUES:-10} COORDFS_STORE=${COORDFS_STORE:-redis} "$(dirname "$0")/../cache/$name.sh" | sed -u -E 's/^(ok|not ok|skip) /&store_/' || rc=1

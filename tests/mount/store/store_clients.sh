@@ -11,7 +11,7 @@
 
 command -v redis-server >/dev/null || skip_all "no redis-server"
 export COORDFS_STORE=redis
-cluster_up 3 --timeo $((30 * SLOW))s
+cluster_up 3
 
 PIECES=768
 head -c $((PIECES * 4096)) /dev/urandom >"$work/large"
@@ -34,20 +34,50 @@ write_large() { dd if="$work/large" of="$(value c1 "$1")" bs=4M conv=fsync statu
 the_bytes_of_a_client_are_in_redis_until_they_are_removed() {
 	wait_until 20 all_reach_redis
 	mc up --clients 1
-	seq 100 >"$(queue c1 jobs)"
+	bulky {1..100} >"$(queue c1 jobs)"
 	write_large large
 	parts_are $((100 + PIECES))
 	cmp "$work/large" "$(value 2 large)"
-	expect_equal "$(seq 100)" "$(cat "$(queue c1 jobs@drain)")" "the jobs"
+	expect_equal "$(bulky {1..100})" "$(cat "$(queue c1 jobs@drain)")" "the jobs"
 	rm "$(value c1 large)"
 	wait_until 20 keys_are 0
 }
 
+digits() { printf "%0$1d" 0; } # COUNT
+
+# Each value gets a new name, so that no part is removed while they are counted.
+write_value() { # MACHINE BYTES
+	digits "$2" | dd of="$(value "$1" "limits-$parts-$2")" bs=64k iflag=fullblock conv=fsync status=none
+}
+
+# Only a message of more than 32 bytes, and a value of more than 4 KiB, add to the $parts in Redis.
+has_the_default_limits() { # MACHINE
+	ctl_on "$1" queue push limits "$(digits 32)"
+	write_value "$1" 33
+	write_value "$1" 4096
+	parts_are "$parts"
+	ctl_on "$1" queue push limits "$(digits 33)"
+	write_value "$1" 4097
+	parts_are $((parts += 1 + 2))
+}
+
+small_messages_and_values_stay_in_the_log_also_after_a_restart() {
+	local machine parts=0
+
+	for machine in c1 1; do
+		has_the_default_limits "$machine"
+		ctl_on "$machine" restart
+		has_the_default_limits "$machine"
+	done
+	rm "$(queue 1 limits)" "$(mnt 1)"/cache/limits-*
+	wait_until 30 keys_are 0
+}
+
 a_refused_push_leaves_no_key() {
-	ctl queue push short first
+	ctl queue push short "$(bulky first)"
 	setfattr -n user.coordfs.max_depth -v 1 "$(queue 1 short)"
-	expect_failure dd of="$(queue c1 short)" oflag=nonblock,append conv=notrunc <<<second
-	expect_equal first "$(cat "$(queue 1 short@drain)")" "the jobs"
+	expect_failure dd of="$(queue c1 short)" oflag=nonblock,append conv=notrunc <<<"$(bulky second)"
+	expect_equal "$(bulky first)" "$(cat "$(queue 1 short@drain)")" "the jobs"
 	wait_until 20 keys_are 0
 }
 
@@ -57,7 +87,7 @@ a_write_goes_on_through_the_next_server() {
 	local pusher writer
 
 	redis client pause $((60000 * SLOW)) write
-	echo moved >"$(queue c1 jobs)" &
+	bulky moved >"$(queue c1 jobs)" &
 	pusher=$!
 	write_large moved &
 	writer=$!
@@ -69,13 +99,13 @@ a_write_goes_on_through_the_next_server() {
 	wait "$writer"
 	cmp "$work/large" "$(value 2 moved)"
 	expect_failure keys_are 0
-	expect_equal moved "$(cat "$(queue c1 jobs@drain)")" "the jobs"
+	expect_equal "$(bulky moved)" "$(cat "$(queue c1 jobs@drain)")" "the jobs"
 	rm "$(value c1 moved)"
 }
 
 # This also finds the keys that the killed server has left.
 the_keys_of_a_removed_queue_go_while_their_client_lives() {
-	echo removed >"$(queue c1 jobs)"
+	bulky removed >"$(queue c1 jobs)"
 	ls "$(mnt c1)/queues" # sends a keep-alive, which calls the uploads settled
 	rm "$(queue 1 jobs)"
 	wait_until 30 keys_are 0
@@ -83,7 +113,7 @@ the_keys_of_a_removed_queue_go_while_their_client_lives() {
 
 a_full_redis_refuses_the_bytes_of_a_client() {
 	redis config set maxmemory 1
-	expect_failure tee "$(queue c1 jobs)" <<<refused 2>"$work/error"
+	expect_failure tee "$(queue c1 jobs)" <<<"$(bulky refused)" 2>"$work/error"
 	grep 'No space left' "$work/error"
 	# The client hears of it from its server, and accepts values until then.
 	wait_until 20 is_refused_for_space
@@ -100,17 +130,17 @@ a_client_with_rules_uses_redis_and_ignores_its_own_store_option() {
 	(umask 077 && ctl --json token --client --name ruled --allow push:queues/own | jq -r .token >"$work/token")
 	start_client ruled 1 "$work/token" --store "redis://:the-password@127.0.0.1:$((port + 9))"
 	grep 'WARN store.ignored' "$work/ruled.log"
-	ctl_at ruled queue push own job
-	expect_failure ctl_at ruled queue push other job
+	ctl_at ruled queue push own "$(bulky job)"
+	expect_failure ctl_at ruled queue push other "$(bulky job)"
 	wait_until 20 parts_are 1
 	stop ruled
 	expect_failure grep -r -e the-password -e "127.0.0.1:$((port - 1))" "$work/ruled.log" "$work/ruled"
-	expect_equal job "$(cat "$(queue 1 own@drain)")" "the jobs"
+	expect_equal "$(bulky job)" "$(cat "$(queue 1 own@drain)")" "the jobs"
 	wait_until 20 keys_are 0
 }
 
 a_node_without_the_store_fails_no_job() {
-	seq 5 >"$(queue 1 once)"
+	bulky {1..5} >"$(queue 1 once)"
 	setfattr -n user.coordfs.max_deliveries -v 1 "$(queue 1 once)"
 	mc stop 3
 	"$COORDFS_COORDD" --dir "$cluster/node3" --secret-file "$cluster/secret" --http off 2>"$work/bare.log" &
@@ -130,6 +160,7 @@ a_node_without_the_store_fails_no_job() {
 
 run_cases \
 	the_bytes_of_a_client_are_in_redis_until_they_are_removed \
+	small_messages_and_values_stay_in_the_log_also_after_a_restart \
 	a_refused_push_leaves_no_key \
 	a_client_with_rules_uses_redis_and_ignores_its_own_store_option \
 	a_full_redis_refuses_the_bytes_of_a_client \

@@ -79,7 +79,7 @@ no_keys_are_left() { [ "$(keys_on 1) $(keys_on 2) $(keys_on 3)" = "0 0 0" ]; }
 push_each() { # NODE NAME FIRST LAST
 	local i
 	for ((i = $3; i <= $4; i++)); do
-		echo "$i" >"$(queue "$1" "$2")" || return 1
+		bulky "$i" >"$(queue "$1" "$2")" || return 1
 	done
 }
 
@@ -88,9 +88,9 @@ shows() { [ "$(cat "$(queue "$1" "$2@peek")")" = "$3" ]; } # NODE NAME TEXT
 messages_are_spread_and_found() {
 	push_each 1 spread 1 60
 	each_master_has_some || fail "one server has nothing"
-	wait_until 5 shows 2 spread "$(seq 60)"
+	wait_until 5 shows 2 spread "$(bulky {1..60})"
 	wait_until 5 test -f "$(queue 3 spread)"
-	expect_equal "$(seq 60)" "$(cat "$(queue 3 spread@drain)")" "what is taken"
+	expect_equal "$(bulky {1..60})" "$(cat "$(queue 3 spread@drain)")" "what is taken"
 	wait_until 10 no_keys_are_left
 }
 
@@ -108,7 +108,7 @@ values_are_spread_and_found() {
 	wait_until 20 no_keys_are_left
 }
 
-read_at_0() { python3 -c 'import os; print(os.pread(0, 100, 0).decode())'; }
+read_at_0() { python3 -c 'import os; print(os.pread(0, 100, 0).decode().strip())'; }
 
 # A close would wait for the killed coordd, so the descriptor is closed first.
 kill_and_start() ( # NODE
@@ -120,11 +120,11 @@ kill_and_start() ( # NODE
 # The new size puts the version into the journal. So the next coordd knows it, but has yet to fetch its bytes.
 # Checks V7.
 an_old_descriptor_reads_the_new_value_after_a_kill() {
-	printf older | dd of="$(mnt 2)/cache/polled" conv=fsync status=none
+	printf %-6000s older | dd of="$(mnt 2)/cache/polled" bs=8k iflag=fullblock conv=fsync status=none
 	exec 5<"$(mnt 1)/cache/polled"
 	expect_equal older "$(read_at_0 <&5)" "the first read"
-	printf new | dd of="$(mnt 2)/cache/polled" conv=fsync status=none
-	expect_equal 3 "$(stat -c %s - <&5)" "the size"
+	printf %-5000s new | dd of="$(mnt 2)/cache/polled" bs=8k iflag=fullblock conv=fsync status=none
+	expect_equal 5000 "$(stat -c %s - <&5)" "the size"
 	kill_and_start 1
 	expect_equal new "$(read_at_0 <&5)" "the read after the kill"
 	exec 5<&-
@@ -140,7 +140,7 @@ keys_may_move() {
 	push_each 2 moves 41 120
 	wait $! || fail "$(tail -n 5 "$work/reshard.log")"
 	push_each 3 moves 121 160
-	expect_equal "$(seq 160)" "$(cat "$(queue 3 moves@drain)")" "what is taken"
+	expect_equal "$(bulky {1..160})" "$(cat "$(queue 3 moves@drain)")" "what is taken"
 	wait_until 10 no_keys_are_left
 }
 

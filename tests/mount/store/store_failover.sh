@@ -68,10 +68,10 @@ sentinels_name_the_master_and_no_job_is_lost() {
 	wait_until 20 fault_is 0
 
 	# Each lost job is a dead letter before the next one is delivered.
-	seq 100 >"$(queue 1 emptied)"
+	bulky {1..100} >"$(queue 1 emptied)"
 	redis 2 flushall
-	echo new >"$(queue 1 emptied)"
-	expect_equal new "$(timeout $((20 * SLOW)) head -n 1 "$(queue 1 emptied)")" "the job behind the lost ones"
+	bulky new >"$(queue 1 emptied)"
+	expect_equal "$(bulky new)" "$(timeout $((20 * SLOW)) head -n 1 "$(queue 1 emptied)")" "the job behind the lost ones"
 	expect_equal 100 "$(queue_attribute 1 emptied@dead depth)" "dead letters"
 	rm "$(queue 1 emptied@dead)"
 
@@ -87,7 +87,7 @@ sentinels_name_the_master_and_no_job_is_lost() {
 	appears 1 store_unsafe 'store: on .*node 2.*, a crash of Redis'
 	redis 2 config set appendfsync always
 	goes 1 store_unsafe
-	echo job >"$(queue 1 after)"
+	bulky job >"$(queue 1 after)"
 }
 
 # The node has its own /etc/hosts.
@@ -99,15 +99,15 @@ the_name_of_a_demoted_master_is_resolved_again() {
 	# shellcheck disable=SC2016 # the inner shell expands it
 	unshare -m sh -c 'mount --bind "$0" /etc/hosts && exec "$@"' "$work/hosts" "$COORDFS_COORDD" --dir "$work/named" \
 		--secret-file "$cluster/secret" --id 1 --peers "1=127.0.0.1:$((base + 3))" --http off \
-		--store "redis://store.test:$base" --store-inline 0 2>"$work/named.log" &
+		--store "redis://store.test:$base" 2>"$work/named.log" &
 	process[node]=$!
 	wait_until 20 ctl status
-	ctl queue push jobs before
+	ctl queue push jobs "$(bulky before)"
 	redis 1 failover
 	wait_until 20 grep -q 'store.refused .*it is a replica' "$work/named.log"
 	echo "127.0.0.2 store.test" >"$work/hosts"
-	ctl queue push jobs after
-	expect_equal "before after" "$(ctl queue pop -n jobs) $(ctl queue pop -n jobs)" "messages"
+	ctl queue push jobs "$(bulky after)"
+	expect_equal "$(bulky before after)" "$(ctl queue pop -n jobs && ctl queue pop -n jobs)" "messages"
 	stop_node
 }
 
@@ -187,12 +187,12 @@ the_users_in_the_manual_have_all_rights_that_are_needed() {
 	printf '%s\n' "port $sentinel" "bind 127.0.0.1" "sentinel monitor main 127.0.0.1 $base 1" "$(acl_line 2)" >"$work/acl.conf"
 	redis-server "$work/acl.conf" --sentinel >>"$work/redis.log" &
 	(umask 077 && echo $PASSWORD >"$work/password")
-	coordd --dir "$work/acl" --secret-file "$cluster/secret" --id 1 --peers "1=127.0.0.1:$((base + 3))" --http off --store-inline 0 \
+	coordd --dir "$work/acl" --secret-file "$cluster/secret" --id 1 --peers "1=127.0.0.1:$((base + 3))" --http off \
 		--store "redis+sentinel://127.0.0.1:$sentinel/main" --store-user coord --store-password "$work/password" 2>"$work/said" &
 	process[node]=$!
 	wait_until 20 ctl status
-	ctl queue push jobs job
-	expect_equal job "$(ctl queue pop -n jobs)" "the message"
+	ctl queue push jobs "$(bulky job)"
+	expect_equal "$(bulky job)" "$(ctl queue pop -n jobs)" "the message"
 	redis 1 client list | grep user=coord
 	redis-cli -p "$sentinel" client list | grep user=coord
 	stop_node
@@ -242,23 +242,23 @@ refuses() { # PATTERN ARGUMENT...
 a_master_without_its_replica_gets_no_job() {
 	local -x COORDFS_SOCKET=$work/alone/http.sock
 	serve_pair
-	start_node --store "redis://127.0.0.1:$base" --store-inline 0
+	start_node --store "redis://127.0.0.1:$base"
 	kill -STOP "${process[redis2]}"
-	ctl queue push jobs silent
+	ctl queue push jobs "$(bulky silent)"
 	appears "$work/alone" store_unreplicated 'store: on node 1, .*no replica confirms'
 	kill -CONT "${process[redis2]}"
 	goes "$work/alone" store_unreplicated
 	redis 2 replicaof no one
-	ctl queue push jobs promoted
+	ctl queue push jobs "$(bulky promoted)"
 	ctl restart
-	ctl queue push jobs restarted
+	ctl queue push jobs "$(bulky restarted)"
 	redis 1 flushall
-	expect_equal "silent promoted restarted" "$(for _ in 1 2 3; do ctl queue pop -n jobs; done | xargs)" "messages"
+	expect_equal "$(bulky silent promoted restarted)" "$(for _ in 1 2 3; do ctl queue pop -n jobs; done)" "messages"
 
 	drop redis2
 	rm "$work/alone/redis-replicated"
 	ctl restart
-	ctl queue push jobs accepted
+	ctl queue push jobs "$(bulky accepted)"
 	ctl lock run --once-per month job true
 	expect_equal 1 "$(redis 1 dbsize)" "keys: the message, and no record"
 	stop_node

@@ -24,14 +24,14 @@ peeked() {
 }
 
 messages_are_kept_there_and_go_when_they_are_done_with() {
-	seq 100 >"$(queue 1 there)"
+	bulky {1..100} >"$(queue 1 there)"
 	wait_until 5 keys_are 1
 	expect_equal 100 "$(redis hlen "$(redis keys 'coordfs:*')")" "messages in it"
-	wait_until 5 size_is 2 there "$(seq 100 | wc -c)"
-	expect_equal "$(seq 100)" "$(cat "$(queue 2 there@peek)")" "what a look shows"
-	expect_equal "$(seq 100)" "$(peeked 2 there)" "what coordctl shows"
+	wait_until 5 size_is 2 there "$(bulky {1..100} | wc -c)"
+	expect_equal "$(bulky {1..100})" "$(cat "$(queue 2 there@peek)")" "what a look shows"
+	expect_equal "$(bulky {1..100})" "$(peeked 2 there)" "what coordctl shows"
 	wait_until 5 test -f "$(queue 3 there)"
-	expect_equal "$(seq 100)" "$(cat "$(queue 3 there@drain)")" "what is taken"
+	expect_equal "$(bulky {1..100})" "$(cat "$(queue 3 there@drain)")" "what is taken"
 	wait_until 10 keys_are 0
 	head -c 1800000 /dev/zero | tr '\0' x | fold -w 600000 >"$(queue 1 there)"
 	expect_equal "600000 600000 600000" "$(peeked 1 there | awk '{ print length }' | xargs)" "large ones"
@@ -41,29 +41,29 @@ messages_are_kept_there_and_go_when_they_are_done_with() {
 
 a_server_that_is_away_is_waited_for() {
 	local reader writer
-	echo one >"$(queue 1 away)"
+	bulky one >"$(queue 1 away)"
 	wait_until 5 test -f "$(queue 2 away)"
 	kill -STOP "$(redis_pid)"
 	timeout $((20 * SLOW)) head -n1 "$(queue 2 away)" >"$work/reader" &
 	reader=$!
 	within 3000 flock "$(lock 1 free)" true
 	# shellcheck disable=SC2016 # the inner shell expands it
-	expect_failure bash -c 'echo lost >"$1"' -- "$(queue 1 away)" 2>"$work/refused"
+	expect_failure bash -c 'echo "$2" >"$1"' -- "$(queue 1 away)" "$(bulky lost)" 2>"$work/refused"
 	grep -i 'timed out' "$work/refused" || fail "another error"
-	echo two >"$(queue 3 away)" &
+	bulky two >"$(queue 3 away)" &
 	writer=$!
 	kill -CONT "$(redis_pid)"
 	wait "$reader" || fail "the reader was disappointed"
 	wait "$writer" || fail "the writer was disappointed"
-	expect_equal one "$(cat "$work/reader")" "what the reader has got"
-	expect_equal two "$(timeout $((20 * SLOW)) head -n1 "$(queue 1 away)")" "what comes then"
+	expect_equal "$(bulky one)" "$(cat "$work/reader")" "what the reader has got"
+	expect_equal "$(bulky two)" "$(timeout $((20 * SLOW)) head -n1 "$(queue 1 away)")" "what comes then"
 	wait_until 30 keys_are 0 # the refused message must be removed, too
 }
 
 # The time for which a message may be in hand begins only when a reader has got it from the store.
 who_waits_for_the_store_has_not_failed() {
 	local reader
-	echo late >"$(queue 1 late)"
+	bulky late >"$(queue 1 late)"
 	setfattr -n user.coordfs.max_deliveries -v 1 "$(queue 1 late)"
 	setfattr -n user.coordfs.timeout -v 4 "$(queue 1 late)"
 	wait_until 5 test -f "$(queue 2 late)"
@@ -74,31 +74,31 @@ who_waits_for_the_store_has_not_failed() {
 	setfattr -n user.coordfs.timeout -v 0 "$(queue 1 late)" # the reader itself may be slow
 	kill -CONT "$(redis_pid)"
 	wait "$reader" || fail "the reader was disappointed"
-	expect_equal late "$(cat "$work/reader")" "what it has got"
+	expect_equal "$(bulky late)" "$(cat "$work/reader")" "what it has got"
 	expect_failure test -s "$(queue 1 late@dead)"
 }
 
 # Messages whose bytes are lost do not block those behind them, and are dead letters after their first delivery.
 what_it_has_lost_is_seen_among_the_dead_letters() {
 	local key value
-	echo lost >"$(queue 1 gone)"
+	bulky lost >"$(queue 1 gone)"
 	for key in $(redis keys 'coordfs:*'); do # includes keys of other queues
 		value=$(redis hget "$key" 0)
-		[ "$value" != lost ] || break
+		[ "$value" != "$(bulky lost)" ] || break
 	done
-	expect_equal lost "$value" "the message"
+	expect_equal "$(bulky lost)" "$value" "the message"
 	redis del "$key"
-	echo behind >"$(queue 1 gone)"
+	bulky behind >"$(queue 1 gone)"
 	expect_failure cat "$(queue 1 gone@peek)" 2>"$work/error"
 	grep -i 'input/output error' "$work/error"
 	"$BUILD/coordctl" --socket "$cluster/node1/http.sock" queue peek gone | grep -A 1 'Redis has lost' | grep behind
 	wait_until 5 test -f "$(queue 2 gone)"
-	expect_equal behind "$(timeout $((20 * SLOW)) head -n1 "$(queue 2 gone)")" "the message behind it"
+	expect_equal "$(bulky behind)" "$(timeout $((20 * SLOW)) head -n1 "$(queue 2 gone)")" "the message behind it"
 	wait_until 20 test -s "$(queue 1 gone@dead)"
 	grep -q store.missing "$cluster"/node*/coordd.log
 	appears 1 store_missing 'store: on .*not found in Redis'
 	redis hset "$key" 0 "$value"
-	expect_equal lost "$(cat "$(queue 1 gone@dead)")" "what was found again"
+	expect_equal "$(bulky lost)" "$(cat "$(queue 1 gone@dead)")" "what was found again"
 	goes 1 store_missing
 }
 
@@ -118,10 +118,10 @@ a_look_leaves_nothing_out() {
 		while part := os.read(look, 65536): text += part
 		sys.stdout.buffer.write(text)
 	PYTHON
-	seq 3000 >"$(queue 1 looked)"
-	wait_until 5 size_is 2 looked "$(seq 3000 | wc -c)"
+	bulky {1..3000} >"$(queue 1 looked)"
+	wait_until 5 size_is 2 looked "$(bulky {1..3000} | wc -c)"
 	timeout $((60 * SLOW)) python3 "$work/look.py" "$(queue 2 looked@peek)" "$(redis_pid)" >"$work/look"
-	expect_equal "$(seq 3000)" "$(cat "$work/look")" "what a look shows"
+	expect_equal "$(bulky {1..3000})" "$(cat "$work/look")" "what a look shows"
 	rm "$(queue 1 looked)"
 }
 
@@ -130,7 +130,7 @@ a_look_leaves_nothing_out() {
 a_signal_during_close_loses_no_half_line() {
 	cat >"$work/close.py" <<-'PYTHON'
 		import os, signal, sys
-		if sys.argv[2] == "interrupted":
+		if sys.argv[2].startswith("interrupted"):
 		    signal.signal(signal.SIGALRM, lambda *_: print("a signal", flush=True))
 		queue = os.open(sys.argv[1], os.O_WRONLY | os.O_CREAT)
 		os.write(queue, sys.argv[2].encode())
@@ -138,11 +138,11 @@ a_signal_during_close_loses_no_half_line() {
 		os.close(queue)
 	PYTHON
 	kill -STOP "$(redis_pid)"
-	expect_status $((128 + 14)) python3 "$work/close.py" "$(queue 1 closed)" killed
-	expect_equal "a signal" "$(python3 "$work/close.py" "$(queue 1 closed)" interrupted | uniq)" "what it has seen"
+	expect_status $((128 + 14)) python3 "$work/close.py" "$(queue 1 closed)" "$(bulky killed)"
+	expect_equal "a signal" "$(python3 "$work/close.py" "$(queue 1 closed)" "$(bulky interrupted)" | uniq)" "what it has seen"
 	kill -CONT "$(redis_pid)"
 	wait_until 5 test -f "$(queue 2 closed)"
-	expect_equal interrupted "$(timeout $((20 * SLOW)) head -n1 "$(queue 2 closed)")" "the message"
+	expect_equal "$(bulky interrupted)" "$(timeout $((20 * SLOW)) head -n1 "$(queue 2 closed)")" "the message"
 }
 
 # A shell gets SIGCHLD while its `echo` waits for Redis, and does not repeat the call. Python would, so this calls libc.
@@ -160,7 +160,7 @@ a_signal_fails_no_call_that_waits_briefly() {
 		os.close(os.open(sys.argv[1], os.O_WRONLY | os.O_CREAT))
 		for _ in range(10):
 		    queue = os.open(sys.argv[1], os.O_WRONLY)
-		    expect(10, libc.write, queue, b"whole\nhalf", 10)
+		    expect(91, libc.write, queue, b"whole" * 10 + b"\n" + b"half" * 10, 91)
 		    expect(0, libc.close, queue)
 		for _ in range(10):
 		    expect(6, libc.read, os.open(sys.argv[1] + "@peek", os.O_RDONLY), ctypes.create_string_buffer(6), 6)
@@ -172,9 +172,9 @@ a_signal_fails_no_call_that_waits_briefly() {
 # A client has no connection to Redis: its server fetches the bytes.
 a_client_gets_messages_and_values_from_the_store() {
 	mc up --clients 1
-	seq 100 >"$(queue 1 fetched)"
-	expect_equal "$(seq 100)" "$(cat "$(queue c1 fetched@peek)")" "what a look shows"
-	expect_equal "$(seq 100)" "$(cat "$(queue c1 fetched@drain)")" "what is taken"
+	bulky {1..100} >"$(queue 1 fetched)"
+	expect_equal "$(bulky {1..100})" "$(cat "$(queue c1 fetched@peek)")" "what a look shows"
+	expect_equal "$(bulky {1..100})" "$(cat "$(queue c1 fetched@drain)")" "what is taken"
 	seq 50000 >"$(mnt 1)/cache/fetched"
 	sync "$(mnt 1)/cache/fetched"
 	cmp <(seq 50000) "$(mnt c1)/cache/fetched"

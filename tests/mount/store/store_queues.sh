@@ -9,6 +9,7 @@ if ! command -v redis-server >/dev/null; then
 	echo "skip store_queues: no redis-server"
 	exit 0
 fi
+export COORDFS_STORE_INLINE=0 # few of their bytes would go to Redis otherwise
 rc=0
 for name in queue_basic queue_failover queue_jobs queue_batches; do
 	COORDFS_STORE=${COORDFS_STORE:-redis} "$(dirname "$0")/../queues/$name.sh" | sed -u -E 's/^(ok|not ok|skip) /&store_/' || rc=1

@@ -31,7 +31,7 @@ set_up() {
 	wait_until 20 takes_jobs 1
 }
 
-push() { echo "$1" >"$(queue 1 jobs)" && echo "$1" >>pushed; } # JOB
+push() { bulky "$1" >"$(queue 1 jobs)" && bulky "$1" >>pushed; } # JOB
 
 takes_jobs() { # SERVER
 	local before

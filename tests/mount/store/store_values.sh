@@ -10,6 +10,7 @@
 command -v redis-server >/dev/null || skip_all "no redis-server"
 export COORDFS_STORE=redis
 
+# With this limit, values of one piece go to Redis too, as mapped_away.py needs. store_clients.sh has the defaults.
 cluster_up 3 --cache-size 1M --store-inline 32
 
 answers() { [ "$(timeout "$SLOW" redis-cli -h 127.0.0.1 -p $((port - 1)) ping)" = PONG ]; }

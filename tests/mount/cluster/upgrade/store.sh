@@ -21,11 +21,11 @@ upgrade() { wait_until 20 "$BUILD/coordctl" --socket "$(socket "$1")" restart; }
 passes_bytes() { # FROM TO
 	seq 5000 | dd of="$(value "$1" "from-$1")" conv=fsync status=none
 	cmp <(seq 5000) "$(value "$2" "from-$1")"
-	echo job >"$(queue "$1" jobs)"
-	expect_equal job "$(timeout $((20 * SLOW)) head -n 1 "$(queue "$2" jobs)")" "the job"
+	bulky job >"$(queue "$1" jobs)"
+	expect_equal "$(bulky job)" "$(timeout $((20 * SLOW)) head -n 1 "$(queue "$2" jobs)")" "the job"
 }
 
-reaches_redis() { echo probe >"$(queue "$1" probes)" && ! keys_are 0; } # CLIENT
+reaches_redis() { bulky probe >"$(queue "$1" probes)" && ! keys_are 0; } # CLIENT
 
 a_client_uses_redis_once_all_servers_are_upgraded() {
 	local machine
