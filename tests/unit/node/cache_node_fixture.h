@@ -23,7 +23,7 @@ struct one {
 	enum status status;
 	uint64_t result;
 	struct core_cache_info info;
-	char text[64]; /* what was read */
+	char text[CORE_DATA_PIECE + 64]; /* what was read */
 };
 
 static inline struct core_name name_of(const char *name)

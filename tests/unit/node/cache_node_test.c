@@ -801,6 +801,7 @@ static void a_range_asked_for_before_a_shutdown_is_what_the_log_says(void **stat
 	uint64_t file = create(w, 2, "x", false);
 	struct ask held, converted;
 
+	node_at(w, 2)->o.delegation = false;
 	lock_range(w, 2, "y", 7, EX, all, &held);
 	settle(w);
 	assert_answer(&held, ST_OK);

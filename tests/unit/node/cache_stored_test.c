@@ -7,7 +7,11 @@
 #include "tests/unit/node/cache_node_fixture.h"
 #include "tests/unit/node/store_fixture.h"
 
-#define LONG "a value that is worth the way to the store"
+/* The least that goes to the store by default, and the same with --store-inline 32. */
+#define LARGE_BYTES (CORE_DATA_PIECE + 1)
+#define SMALL_BYTES 33
+
+static char stored[LARGE_BYTES + 1]; /* the text of the value */
 
 /* What each node has put into its store last; number 0: nothing that is not answered. */
 static struct stored_thing put_by[NODES_MAX];
@@ -28,7 +32,7 @@ static void env_get(void *ctx, uint64_t request, const struct store_key *key, ui
 	(void)request;
 	(void)key;
 	(void)part;
-	fail_msg("all values are small, and in memory");
+	fail_msg("all values are in memory");
 }
 
 static void env_forget(void *ctx, uint64_t request)
@@ -44,12 +48,14 @@ static enum store_state env_state(void *ctx)
 	return known;
 }
 
-static int setup_full(void **state)
+static void start(void **state, size_t value_bytes)
 {
 	struct world *w;
 
 	(void)setup(state);
 	w = *state;
+	memset(stored, 0, sizeof stored);
+	memset(stored, 'v', value_bytes);
 	known = STORE_READY;
 	memset(put_by, 0, sizeof put_by);
 	for (uint64_t id = 1; id <= 3; id++) {
@@ -61,7 +67,20 @@ static int setup_full(void **state)
 		env->store_drop = env_drop;
 		env->store_list = env_list;
 		env->store_state = env_state;
-		node_at(w, id)->o.store_small_value = 0;
+	}
+}
+
+static int setup_large(void **state)
+{
+	start(state, LARGE_BYTES);
+	return 0;
+}
+
+static int setup_small(void **state)
+{
+	start(state, SMALL_BYTES);
+	for (uint64_t id = 1; id <= 3; id++) {
+		node_at(*state, id)->o.store_small_value = 0;
 	}
 	return 0;
 }
@@ -93,7 +112,7 @@ static void pass_full(struct world *w, uint32_t ms)
 static struct {
 	bool hidden;
 	unsigned lost;
-	char text[64];
+	char text[sizeof stored];
 } last;
 
 static bool on_gone(void *ctx, const struct core_cache_info *info)
@@ -122,7 +141,7 @@ static void a_value_whose_bytes_were_refused_can_be_removed(void **state)
 	memset(&last, 0, sizeof last);
 	core_listen(core_at(w, 1), &listener);
 	file = create(w, 1, "x", true);
-	put(w, 1, file, LONG);
+	put(w, 1, file, stored);
 	pass_full(w, 1000);
 	notice(w, 1);
 	removal.op = core_cache_remove(
@@ -131,7 +150,7 @@ static void a_value_whose_bytes_were_refused_can_be_removed(void **state)
 	pass_full(w, 1000);
 	assert_answer(&removal, ST_OK);
 	assert_value(w, "x", "-");
-	assert_string_equal(last.text, LONG);
+	assert_string_equal(last.text, stored);
 	assert_false(last.hidden);
 	assert_int_equal(last.lost, 0);
 }
@@ -143,14 +162,14 @@ static void a_full_store_does_not_hold_up_a_new_view(void **state)
 	uint64_t file = create(w, 1, "x", false);
 	struct one o;
 
-	put(w, 1, file, LONG);
+	put(w, 1, file, stored);
 	read_begin(w, 2, "x", &o);
 	a_while(w);
-	assert_string_equal(o.text, LONG);
+	assert_string_equal(o.text, stored);
 	crash(w, 3);
 	pass_full(w, 3 * TTL_MS);
 	(void)create(w, 2, "y", false);
-	assert_value(w, "x", LONG);
+	assert_value(w, "x", stored);
 }
 
 static void a_write_to_a_full_store_succeeds_or_has_no_effect(void **state)
@@ -160,15 +179,17 @@ static void a_write_to_a_full_store_succeeds_or_has_no_effect(void **state)
 	struct core_cache_change change;
 	struct one o;
 
-	put(w, 1, file, LONG);
+	put(w, 1, file, stored);
 	sync_begin(w, 1, file, &o);
 	pass_full(w, 200);
 	assert_answer(&o, ST_OK);
 	known = STORE_FULL;
-	write_begin(w, 1, file, LONG "!", &change, &o);
+	stored[0] = '!';
+	write_begin(w, 1, file, stored, &change, &o);
 	pass_full(w, 200);
+	stored[0] = 'v';
 	assert_answer(&o, ST_NO_SPACE);
-	assert_value(w, "x", LONG);
+	assert_value(w, "x", stored);
 }
 
 /* Otherwise all other writes of the node would wait behind them. */
@@ -178,14 +199,14 @@ static void bytes_go_into_the_log_when_the_store_is_away(void **state)
 	uint64_t file = create(w, 1, "x", false);
 	struct one o;
 
-	put(w, 1, file, LONG);
+	put(w, 1, file, stored);
 	sync_begin(w, 1, file, &o);
 	pass(w, 200);
 	assert_int_not_equal(put_by[1].number, 0);
 	known = STORE_AWAY;
 	pass(w, 200);
 	assert_answer(&o, ST_OK);
-	assert_value(w, "x", LONG);
+	assert_value(w, "x", stored);
 }
 
 static void the_discard_of_a_written_value_does_not_wait_for_room(void **state)
@@ -195,11 +216,11 @@ static void the_discard_of_a_written_value_does_not_wait_for_room(void **state)
 	struct one o;
 
 	core_cache_discard(core_at(w, 1), file);
-	put(w, 1, file, LONG);
+	put(w, 1, file, stored);
 	read_begin(w, 2, "x", &o);
 	pass_full(w, 2000);
 	assert_answer(&o, ST_OK);
-	assert_string_equal(o.text, LONG);
+	assert_string_equal(o.text, stored);
 }
 
 /* The kernel may ask for a page at any moment, also while it drops the value for a recall. Such a
@@ -211,16 +232,16 @@ static void bytes_that_came_with_the_line_stay_when_the_log_has_them(void **stat
 	struct core_cache_info info;
 	struct one o;
 
-	put(w, 1, file, LONG);
+	put(w, 1, file, stored);
 	read_begin(w, 2, "x", &o);
 	a_while(w);
-	assert_string_equal(o.text, LONG);
+	assert_string_equal(o.text, stored);
 	sync_begin(w, 1, file, &o);
 	answer_put(w, 1, ST_OK);
 	settle(w);
 	assert_answer(&o, ST_OK);
 	assert_int_equal(core_cache_info(core_at(w, 2), file, &info), ST_OK);
-	assert_int_equal(core_data_size(info.data), strlen(LONG));
+	assert_int_equal(core_data_size(info.data), strlen(stored));
 	a_while(w);
 	assert_int_equal(core_cache_info(core_at(w, 2), file, &info), ST_OK);
 }
@@ -266,14 +287,14 @@ static void a_node_that_stops_does_not_wait_for_the_store(void **state)
 {
 	struct world *w = *state;
 
-	put(w, 1, create(w, 1, "x", false), LONG);
+	put(w, 1, create(w, 1, "x", false), stored);
 	pass(w, w->options.writeback_ms);
 	assert_int_not_equal(put_by[1].number, 0);
 	notice(w, 1);
 	node_shutdown(node_at(w, 1), 3000);
 	flush(w, 1);
 	pass(w, 4000);
-	assert_int_equal(store_bypassed_bytes(node_at(w, 2)), strlen(LONG));
+	assert_int_equal(store_bypassed_bytes(node_at(w, 2)), strlen(stored));
 }
 
 /* Node 1 may have been down while that replica joined. */
@@ -289,7 +310,9 @@ static void a_replica_that_another_node_misses_counts_for_all(void **state)
 	assert_int_equal(store_state(node_at(w, 1)), STORE_READY);
 }
 
-#define full_test(test) cmocka_unit_test_setup_teardown(test, setup_full, teardown)
+/* Only a value of one piece goes from node to node with its line. */
+#define small_test(test) cmocka_unit_test_setup_teardown(test, setup_small, teardown)
+#define full_test(test) {#test "_by_default", test, setup_large, teardown, NULL}, small_test(test)
 
 int main(void)
 {
@@ -300,9 +323,9 @@ int main(void)
 		full_test(bytes_go_into_the_log_when_the_store_is_away),
 		full_test(a_value_whose_bytes_were_refused_can_be_removed),
 		full_test(a_rename_waits_for_bytes_of_which_the_store_took_only_a_part),
-		full_test(a_full_store_does_not_hold_up_a_new_view),
+		small_test(a_full_store_does_not_hold_up_a_new_view),
 		full_test(the_discard_of_a_written_value_does_not_wait_for_room),
-		full_test(bytes_that_came_with_the_line_stay_when_the_log_has_them),
+		small_test(bytes_that_came_with_the_line_stay_when_the_log_has_them),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

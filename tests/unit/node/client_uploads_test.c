@@ -3,6 +3,7 @@
  */
 #include "tests/unit/node/rights_fixture.h"
 
+#include "core/base/base.h"
 #include "core/store/store.h"
 #include "tests/unit/node/store_fixture.h"
 
@@ -250,6 +251,55 @@ static void a_client_uses_the_log_in_an_unknown_state_of_the_store(void **state)
 	world_free(w);
 }
 
+static void assert_limits(struct world *w, uint64_t id, size_t message_bytes, size_t value_bytes)
+{
+	const struct node *n = node_at(w, id);
+
+	assert_false(store_takes(n, 3, 3 * message_bytes));
+	assert_true(store_takes(n, 3, 3 * message_bytes + 1));
+	assert_false(store_takes_value(n, NULL, value_bytes));
+	assert_true(store_takes_value(n, NULL, value_bytes + 1));
+}
+
+/* `w` has no running node yet. The client has other options than its server. */
+static void assert_client_follows(struct world *w, size_t message_bytes, size_t value_bytes)
+{
+	const uint64_t server = 1, client = 4;
+
+	w->boxes[server].env.store_put = count_put;
+	w->boxes[server].env.store_drop = env_drop;
+	w->boxes[server].env.store_list = env_list;
+	restart(w, server);
+	(void)settled_leader(w);
+	w->options.store_inline = 7;
+	w->options.store_small_value = 77;
+	w->options.store_quota = 777;
+	start_client(w, client, server);
+	pass(w, 1000);
+	assert_limits(w, server, message_bytes, value_bytes);
+	assert_limits(w, client, message_bytes, value_bytes);
+	assert_int_equal(quota_reported(node_at(w, client)), 1 << 30);
+	world_free(w);
+}
+
+static void a_client_keeps_to_the_default_limits_of_its_server(void **state)
+{
+	struct world *w = world_new(1);
+
+	crash(w, 1);
+	assert_client_follows(w, 32, 4096);
+}
+
+static void a_client_keeps_to_the_inline_option_of_its_server(void **state)
+{
+	struct world *w = world_new(1);
+
+	crash(w, 1);
+	w->options.store_inline = 1000;
+	w->options.store_small_value = 0;
+	assert_client_follows(w, 1000, 1000);
+}
+
 #define STORE_TEST(name) cmocka_unit_test_setup_teardown(name, setup_store, teardown)
 
 int main(void)
@@ -265,6 +315,8 @@ int main(void)
 		STORE_TEST(the_leader_sweeps_only_what_a_live_client_has_settled),
 		STORE_TEST(a_server_without_a_store_calls_no_message_missing),
 		cmocka_unit_test(a_client_uses_the_log_in_an_unknown_state_of_the_store),
+		cmocka_unit_test(a_client_keeps_to_the_default_limits_of_its_server),
+		cmocka_unit_test(a_client_keeps_to_the_inline_option_of_its_server),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

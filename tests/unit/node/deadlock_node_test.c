@@ -49,7 +49,7 @@ static void start(struct world *w, enum deadlock_mode mode)
 
 static int setup(void **state)
 {
-	struct world *w = world_new(3);
+	struct world *w = world_new_with(3, false);
 
 	start(w, DEADLOCK_ERROR);
 	*state = w;

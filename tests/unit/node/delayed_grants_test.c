@@ -28,6 +28,11 @@ static int setup(void **state)
 	return start(state, world_new(3));
 }
 
+static int setup_undelegated(void **state)
+{
+	return start(state, world_new_with(3, false));
+}
+
 static int setup_small_log(void **state)
 {
 	return start(state, world_new_small_log());
@@ -46,12 +51,13 @@ static void prepared(struct world *w, uint64_t id)
 	settle(w);
 }
 
-/* The table has the grant of "x", and its caller does not. */
+/* Node 2 has the grant of "x", and its caller does not. The log knows no holder of a delegated
+ * lock. */
 static void assert_delayed(struct world *w, const struct ask *ask)
 {
 	settle(w);
 	assert_waits(ask);
-	assert_int_equal(holder_node(w, 1, "x"), 2);
+	assert_true(w->options.delegation || holder_node(w, 1, "x") == 2);
 	assert_true(core_grants_are_delayed(core_at(w, 2)));
 }
 
@@ -226,7 +232,8 @@ static void nor_if_only_a_snapshot_shows_that(void **state)
 
 int main(void)
 {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+#define DELEGATED(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+#define TEST(name) {#name "_undelegated", name, setup_undelegated, teardown, NULL}, DELEGATED(name)
 	const struct CMUnitTest tests[] = {
 		TEST(a_grant_waits_for_the_front_end_and_excludes_others),
 		TEST(refusals_and_tests_do_not_wait),

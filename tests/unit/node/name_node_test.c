@@ -105,7 +105,7 @@ static void listen(struct world *w, uint64_t id, struct heard *h)
 
 static int setup(void **state)
 {
-	*state = world_new(3);
+	*state = world_new_with(3, false);
 	elect(*state, 1);
 	return 0;
 }

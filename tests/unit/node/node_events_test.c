@@ -66,7 +66,7 @@ static void assert_not_told(struct reader *r, const char *event)
 
 static int setup(void **state)
 {
-	*state = world_new(3);
+	*state = world_new_with(3, false);
 	elect(*state, 1);
 	(void)settled_leader(*state);
 	return 0;

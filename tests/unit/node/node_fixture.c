@@ -421,7 +421,10 @@ void start_client(struct world *w, uint64_t id, uint64_t server)
 
 struct world *world_new(uint64_t n)
 {
-	return world_new_with(n, false);
+	struct node_options usual;
+
+	node_options_default(&usual);
+	return world_new_with(n, usual.delegation);
 }
 
 struct world *world_new_with(uint64_t n, bool delegation)
@@ -431,7 +434,7 @@ struct world *world_new_with(uint64_t n, bool delegation)
 
 	w->now = 1000000;
 	node_options_default(&w->options);
-	w->options.ttl_ms = TTL_MS;
+	assert_int_equal(w->options.ttl_ms, TTL_MS);
 	w->options.delegation = delegation;
 	for (uint64_t id = 1; id < NODES_MAX; id++) {
 		box_init(w, id);
@@ -449,7 +452,7 @@ struct world *world_new_with(uint64_t n, bool delegation)
 
 struct world *world_new_small_log(void)
 {
-	struct world *w = world_new(3);
+	struct world *w = world_new_with(3, false);
 
 	for (uint64_t id = 1; id <= 3; id++) {
 		crash(w, id);

@@ -22,7 +22,7 @@
 #include "tests/lib/journal_model.h"
 
 #define NODES_MAX 8
-#define TTL_MS 5000u
+#define TTL_MS 5000u   /* the default */
 #define MARGIN_MS 500u /* the lease ends this long before TTL_MS: a tenth of it */
 
 struct disk_op;
@@ -95,11 +95,12 @@ struct world {
 	uint64_t lives;  /* processes started; each has its number as seed */
 };
 
-/* Start nodes 1 to n, all voters. */
+/* Start nodes 1 to n, all voters, with the default options. */
 struct world *world_new(uint64_t n);
-/* The same; `delegation`: locks can be delegated to nodes. */
+/* The same. Without `delegation`, each lock request goes through the log. */
 struct world *world_new_with(uint64_t n, bool delegation);
-/* Start 3 nodes that soon take a snapshot, and keep few entries before it. */
+/* Start 3 nodes that soon take a snapshot, and keep few entries before it. They delegate no locks,
+ * so that locks fill the log. */
 struct world *world_new_small_log(void);
 void world_free(struct world *w);
 

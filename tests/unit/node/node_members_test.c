@@ -469,6 +469,7 @@ static void node_that_joins_by_a_snapshot_takes_its_own(void **state)
 	uint64_t installed;
 	struct change c;
 
+	w->options.delegation = false; /* so that locks fill the log */
 	w->options.snapshot_log_bytes = 5000;
 	w->options.raft.trailing_entries = 10;
 	for (uint64_t id = 1; id <= 3; id++) {

@@ -9,7 +9,7 @@
 
 static int setup(void **state)
 {
-	struct world *w = world_new(3);
+	struct world *w = world_new_with(3, false);
 
 	for (uint64_t id = 1; id <= 3; id++) {
 		crash(w, id);

@@ -8,7 +8,7 @@
 
 static int setup(void **state)
 {
-	*state = world_new(3);
+	*state = world_new_with(3, false);
 	elect(*state, 1);
 	return 0;
 }

@@ -239,11 +239,10 @@ static void push_with_a_store(struct world *w, enum status st)
 {
 	struct one job;
 
-	node_at(w, here)->o.store_small_value = 0;
 	w->boxes[here].env.store_put = env_put;
 	w->boxes[here].env.store_drop = env_drop;
 	w->boxes[here].env.store_list = env_list;
-	(void)write_and_close(w, 100);
+	(void)write_and_close(w, LARGE);
 	push_begin(w, here, "", &job); /* has no bytes for the store */
 	pass(w, 500);
 	assert_int_equal(depth(w, there), 0);

@@ -4,6 +4,7 @@
  */
 #include "tests/unit/node/node_fixture.h"
 
+#include "core/base/base.h"
 #include "core/wire.h"
 
 static int setup(void **state)
@@ -63,6 +64,7 @@ static void commands_sent_again_take_effect_once(void **state)
 	struct world *w = *state;
 	struct ask ask, second;
 
+	node_at(w, 2)->o.delegation = false;
 	keep(w, 2, 1, WIRE__FRAME__BODY_PROPOSE);
 	lock(w, 2, "x", 7, EX, &ask);
 	assert_int_equal(n_kept(w, 2, 1), 1);
