@@ -23,6 +23,7 @@ THEMES = {
     9: (["jobs", "programs"], ["restart", "crash"]),  # one takeover after the other
 }
 REDIS_EVERY = 14
+DEFAULTS_EVERY = 4
 NEED_NO_REDIS = ["once", "cron"]  # the rules for values and jobs allow no lost or refused bytes
 
 
@@ -39,10 +40,8 @@ def has_turn(feature, times, among, seed):
 
 
 class Mix:
-    ttl = 3
-    timeo = 4
-    writeback = 1
-    worry_after = 4
+    writeback = 1  # the default
+    worry_after = 4  # also with the defaults: a run would have to wait for minutes until the status comes to rest
 
     def __init__(self, seed, seconds, workloads=None, faults=None, proxy=None):
         draw = random.Random(seed)
@@ -66,10 +65,14 @@ class Mix:
         self.clients = draw.choice([1, 2]) if self.servers == 3 else 1
         self.has_redis = draw.random() < 0.15 or "redis_crash" in self.faults or self.has_bulk
         self.has_disks = "power_cut" in self.faults or "blackout" in self.faults
-        self.options = ["--ttl", f"{self.ttl}s", "--timeo", f"{self.timeo}s", "--writeback", f"{self.writeback}s",
-                        "--worry-after", f"{self.worry_after}s", "--delegation", draw.choice(["on", "on", "off"])]
-        snapshot_log = draw.choice(["64K", "256K", "64M"])  # a snapshot hides changes from a machine that is behind
-        self.server_options = ["--snapshot-log", "64M" if self.only_trims else snapshot_log]
+        self.has_defaults = seed % DEFAULTS_EVERY == 2 and not self.has_bulk  # those faults outlast --timeo
+        self.ttl, self.timeo = (5, 30) if self.has_defaults else (3, 4)
+        self.options, self.server_options = ["--worry-after", f"{self.worry_after}s"], []
+        if not self.has_defaults:
+            self.options += ["--ttl", f"{self.ttl}s", "--timeo", f"{self.timeo}s",
+                             "--delegation", draw.choice(["on", "on", "off"])]
+            snapshot_log = draw.choice(["64K", "256K", "64M"])  # a snapshot hides changes from a machine that is behind
+            self.server_options = ["--snapshot-log", "64M" if self.only_trims else snapshot_log]
         has_proxy = "locks" in self.workloads or has_turn("proxy", 1, 3, seed)
         self.proxy = proxy or (deal(list(proxies.KINDS), 1, seed)[0] if has_proxy else None)
         self.is_supervised = has_turn("supervisor", 4, 5, seed)  # otherwise a paused coordd wakes, and is not replaced
@@ -78,7 +81,7 @@ class Mix:
 
     def features(self):
         has = {"Redis": self.has_redis, self.proxy: self.proxy, "no supervisor": not self.is_supervised,
-               "rules": self.has_rules, "restore": self.has_restore}
+               "rules": self.has_rules, "restore": self.has_restore, "defaults": self.has_defaults}
         return [name for name in has if has[name]]
 
     def random(self, *purpose):

@@ -218,6 +218,13 @@ def the_fixed_seeds_give_each_feature_a_part():
     assert all(seeds[kind] for kind in Faults.KINDS + BAD_DAYS), seeds
 
 
+def each_feature_also_runs_with_the_defaults():
+    mixes = [mix for seed in range(FIXED_SEEDS) if (mix := Mix(seed, 0)).has_defaults]
+    have = {name for mix in mixes for name in [*mix.workloads, *mix.faults, *mix.features()]}
+    lacking = {*WORKLOADS, "restart", "crash", "rules", "restore", "nginx", "haproxy", "Redis"} - have
+    assert not lacking, f"no fixed seed has the defaults and {lacking}"
+
+
 def has_an_order(steps, value=None):
     """Tries each step that may come first."""
     for step in steps:
@@ -242,4 +249,5 @@ def the_search_agrees_with_trying_all_orders():
 
 TESTS = [each_rule_notices_a_wrong_history, a_fault_of_an_uninvolved_machine_excuses_nothing, each_excuse_is_a_sentence,
          the_rules_read_no_misspelt_field, only_rules_about_time_get_a_second_run,
-         the_fixed_seeds_give_each_feature_a_part, the_search_agrees_with_trying_all_orders]
+         the_fixed_seeds_give_each_feature_a_part, each_feature_also_runs_with_the_defaults,
+         the_search_agrees_with_trying_all_orders]

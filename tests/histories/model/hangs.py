@@ -4,13 +4,14 @@ from model.rules import Finding, rule
 from model.status import ABSENCE
 
 CHECKS_S = 3  # two checks of coordd, and the way to the other machines
+TOO_LONG_S = 10  # a call hangs after so long, or after half of --timeo
 FORGOTTEN_S = 11  # a problem whose end was lost on the way stays for so long
 HANGS = ABSENCE | {"requests_hang"}
 ALARMS = {"requests_hang", "member_unreachable", "member_forwarded", "dir_removed", "options_changed"}
 
 
 def noticed_after(mix):
-    return mix.timeo / 2 + CHECKS_S
+    return min(TOO_LONG_S, mix.timeo / 2) + CHECKS_S
 
 
 def unreported_hangs(h, statuses):
