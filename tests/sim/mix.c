@@ -16,6 +16,7 @@
 #define CHECK_SEEDS 10000
 #define CHECK_FEATURE_MIN 500 /* of these seeds: the suite's 200 then have about ten */
 #define CHECK_PROFILE_MIN 100
+#define SUITE_SEEDS 200 /* as in meson.build */
 
 static const struct {
 	enum sim_feature feature;
@@ -140,6 +141,29 @@ bool mix_from_text(const char *text, unsigned *set)
 	return true;
 }
 
+/* Does the suite run each feature with the default options, unless it needs others? */
+static bool defaults_meet_all(void)
+{
+	const unsigned last = WITH_END_ - 1;
+	unsigned lacking = (2 * last - 1) & ~NOT_WITH_DEFAULTS;
+	char names[256];
+
+	for (uint64_t seed = 1; seed <= SUITE_SEEDS; seed++) {
+		struct sim_options o = {.seed = seed, .bias = BIAS_ANY};
+
+		mix_draw(&o);
+		if ((o.features & WITH_DEFAULTS) != 0) {
+			lacking &= ~o.features;
+		}
+	}
+	if (lacking != 0) {
+		mix_to_text(lacking, names, sizeof names);
+		(void)printf("none of the first %u seeds has the defaults and: %s\n", SUITE_SEEDS,
+			names);
+	}
+	return lacking == 0;
+}
+
 /* This goes by the bits of enum sim_feature, so it notices a feature that the table lacks. */
 bool mix_check(void)
 {
@@ -172,5 +196,5 @@ bool mix_check(void)
 			with_profile[bias], CHECK_SEEDS, is_rare ? ": TOO FEW" : "");
 		ok = ok && !is_rare;
 	}
-	return ok;
+	return defaults_meet_all() && ok;
 }
