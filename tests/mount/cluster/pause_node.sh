@@ -18,7 +18,7 @@ mkdir -p "$cluster/node1"
 if mount -t tmpfs -o size=256M none "$cluster/node1"; then # needs root
 	FAILURES+=(full)
 fi
-cluster_up 3 --ttl 2s --lost-signal TERM
+cluster_up 3 --ttl 2s
 
 # pauses NODE: pauses NODE, whose holder loses its lock to another node, and resumes it.
 pauses() {

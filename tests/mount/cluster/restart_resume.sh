@@ -5,7 +5,7 @@
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
 
-cluster_up 3 --ttl $((15 + 5 * SLOW))s --lost-signal TERM
+cluster_up 3 --ttl $((15 + 5 * SLOW))s
 
 # restarts NODE
 restarts() {

@@ -10,7 +10,7 @@
 COUNT=${COORDFS_DELEGATIONS:-10000}
 TTL_S=5
 
-cluster_up 3 --ttl ${TTL_S}s --lost-signal TERM
+cluster_up 3 --ttl ${TTL_S}s
 
 many() { "$SOURCE/tests/mount/locks/many_locks.py" "$@"; }
 

@@ -10,7 +10,7 @@
 # shellcheck source=tests/lib/watchers.sh
 . "$(dirname "$0")/../../lib/watchers.sh"
 
-cluster_up 3 --ttl 10m
+cluster_up 3
 mc up --clients 1 >"$work/up.log"
 
 # begin NODE: makes a directory with the value "f" for this case. It is $there on node 1, and $here on NODE.
