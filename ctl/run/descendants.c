@@ -14,6 +14,8 @@
 #include "include/coordfs/util.h"
 #include "common/proc_stat.h"
 
+#define PIDS_IN_A_TICK 16384 /* half of the usual smallest pid_max; no machine forks so fast */
+
 struct process_list {
 	struct proc_stat *all; /* owned */
 	size_t n;
@@ -76,9 +78,16 @@ static void read_all(struct process_list *list)
 
 /* --- choosing -------------------------------------------------------------------------- */
 
+/* Within a tick, the lower pid is the older one, unless the pids have wrapped between the two.
+ * gVisor shows 0 for all start times, so a distance says nothing there. */
 static bool is_older(struct process_id a, struct process_id b)
 {
-	return a.start_ticks != b.start_ticks ? a.start_ticks < b.start_ticks : a.pid < b.pid;
+	const bool has_wrapped = a.start_ticks != 0 && abs(a.pid - b.pid) > PIDS_IN_A_TICK;
+
+	if (a.start_ticks != b.start_ticks) {
+		return a.start_ticks < b.start_ticks;
+	}
+	return has_wrapped ? a.pid > b.pid : a.pid < b.pid;
 }
 
 /* Move the children of `parent` behind the first `found` processes. Returns the new number. */

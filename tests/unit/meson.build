@@ -129,6 +129,7 @@ unit_tests = [
   ['input/cron_orders', 'ctl', [], ['input/cron_world.c']],
   ['input/cron_plan', 'ctl', [], ['input/cron_world.c']],
   ['input/cron_state', 'ctl'],
+  ['input/descendants', 'ctl'],
   ['input/hold', 'ctl'],
   ['input/retry', 'ctl'],
   ['input/endpoints', 'ctl', ['-Wl,--wrap=getaddrinfo,--wrap=freeaddrinfo,--wrap=clock_gettime']],
