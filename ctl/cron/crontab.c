@@ -12,7 +12,6 @@
 #include "common/files.h"
 #include "ctl/cron/hash.h"
 #include "ctl/table.h"
-#include "include/coordfs/quantity.h"
 
 #define BLANKS " \t"
 #define NO_BREAK_SPACE "\xc2\xa0"
@@ -21,11 +20,7 @@
 static const struct cron_settings defaults = {
 	.retry_delay_ms = MINUTE_MS, .grace_ms = 10 * MINUTE_MS};
 
-static const struct {
-	const char *word;
-	size_t offset;
-	struct quantity range;
-} numbers[] = {
+const struct cron_setting cron_setting_rows[] = {
 	{"retries", offsetof(struct cron_settings, retries), {QUANTITY_COUNT, 0, 1000}},
 	{"retry-delay", offsetof(struct cron_settings, retry_delay_ms),
 		{QUANTITY_SECONDS, 0, DAY_MS}},
@@ -33,6 +28,7 @@ static const struct {
 		{QUANTITY_SECONDS, SECOND_MS, 7 * DAY_MS}},
 	{"max-time", offsetof(struct cron_settings, max_time_ms),
 		{QUANTITY_SECONDS, 0, 365 * DAY_MS}},
+	{NULL},
 };
 
 struct reader {
@@ -163,15 +159,15 @@ static bool read_comment(struct reader *r, char *text)
 		r->has_settings = true;
 		return take_name(r, value);
 	}
-	for (size_t i = 0; i < ARRAY_SIZE(numbers); i++) {
-		uint64_t *into = (uint64_t *)(void *)((char *)&r->next + numbers[i].offset);
+	for (const struct cron_setting *s = cron_setting_rows; s->word != NULL; s++) {
+		uint64_t *into = (uint64_t *)(void *)((char *)&r->next + s->offset);
 
-		if (strcasecmp(word, numbers[i].word) != 0) {
+		if (strcasecmp(word, s->word) != 0) {
 			continue;
 		}
 		r->has_settings = true;
-		if (!quantity_parse(&numbers[i].range, value, into, &cause)) {
-			return refuse(r, "'%s' %s", numbers[i].word, cause.text);
+		if (!quantity_parse(&s->range, value, into, &cause)) {
+			return refuse(r, "'%s' %s", s->word, cause.text);
 		}
 		return true;
 	}

@@ -8,6 +8,7 @@
 
 #include "ctl/cron/schedule.h"
 #include "ctl/cron/zone.h"
+#include "include/coordfs/quantity.h"
 
 #define CRON_NAME_MAX 200
 #define CRONTAB_NAME_MAX 32
@@ -68,5 +69,15 @@ const char *cron_short_name(const char *name);
 bool crontab_name_is_valid(const char *name, size_t len);
 /* Can a job have this name? */
 bool cron_name_is_valid(const char *name);
+
+/* A comment "# WORD: VALUE" that sets a number of the next job. */
+struct cron_setting {
+	const char *word;
+	size_t offset; /* of a uint64_t in struct cron_settings */
+	struct quantity range;
+};
+
+/* The last row has no word. */
+extern const struct cron_setting cron_setting_rows[];
 
 #endif

@@ -128,6 +128,7 @@ unit_tests = [
   ['node/wire', 'core', ['-Wl,--wrap=malloc']],
   ['input/cron_orders', 'ctl', [], ['input/cron_world.c']],
   ['input/cron_plan', 'ctl', [], ['input/cron_world.c']],
+  ['input/cron_settings', 'ctl', [], ['input/cron_world.c']],
   ['input/cron_state', 'ctl'],
   ['input/descendants', 'ctl'],
   ['input/hold', 'ctl'],

@@ -634,6 +634,52 @@ static void edits_lose_no_time_no_pause_and_no_resume(void **state)
 	}
 }
 
+static void each_bad_result_alone_is_repeated_and_then_notified(void **state)
+{
+	struct cron_job job = job_of("@daily", "UTC");
+
+	job.is.retries = CRON_LOSSES_MAX; /* so that the two limits differ */
+	for (enum cron_result result = CRON_DONE + 1; result < CRON_RESULTS; result++) {
+		const bool is_loss = result == CRON_STOPPED || result == CRON_LOST;
+		struct cron_state s = known(&job, MIDNIGHT - 1);
+		int64_t now = MIDNIGHT;
+
+		for (uint64_t n = is_loss ? CRON_LOSSES_MAX : 1 + job.is.retries; n > 0; n--) {
+			assert_string_equal(told(&s), "");
+			assert_int_equal(cron_wake(&s), now);
+			assert_int_equal(begin(&s, now, NULL), MIDNIGHT);
+			end(&s, &job, result, now);
+			assert_int_equal(s.last.result, result);
+			now += is_loss ? 0 : (int64_t)job.is.retry_delay_ms / 1000;
+		}
+		assert_string_equal(told(&s), "failed");
+		assert_int_equal(cron_wake(&s), MIDNIGHT + DAY);
+	}
+}
+
+static void assert_notified_once(struct cron_state s)
+{
+	struct cron_state was;
+
+	store(&s);
+	assert_true(cron_has_news(&s));
+	was = s;
+	cron_notified(&s, &was);
+	store(&s);
+	assert_false(cron_has_news(&s));
+}
+
+static void each_notice_and_each_health_alone_is_notified_once(void **state)
+{
+	for (unsigned notice = 1; notice <= CRON_NOTICES; notice *= 2) {
+		assert_notified_once((struct cron_state){.notices = notice});
+	}
+	for (enum cron_health health = CRON_WELL + 1; health < CRON_HEALTHS; health++) {
+		assert_notified_once((struct cron_state){.health = health});
+		assert_notified_once((struct cron_state){.notified_health = health});
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -659,6 +705,8 @@ int main(void)
 		cmocka_unit_test(a_pause_hides_no_earlier_time),
 		cmocka_unit_test(each_time_has_one_run_or_is_in_a_gap),
 		cmocka_unit_test(edits_lose_no_time_no_pause_and_no_resume),
+		cmocka_unit_test(each_bad_result_alone_is_repeated_and_then_notified),
+		cmocka_unit_test(each_notice_and_each_health_alone_is_notified_once),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
