@@ -538,6 +538,8 @@ static void without_a_record_the_open_file_is_found_at_the_holder(void **state)
 
 /* --- coordd's side ---------------------------------------------------------------------------- */
 
+#define PID_LAST 4194303u /* the highest that Linux gives */
+
 /* Starts the thread of timed_call(), so no guard may be forked after it. */
 static void an_open_during_a_search_makes_no_sharer_and_hides_none(void **state)
 {
@@ -572,6 +574,48 @@ static void an_open_during_a_search_makes_no_sharer_and_hides_none(void **state)
 	expect_signal(waiter, SIGKILL);
 	family_has_no_signal(&service);
 	assert_int_equal(n_found, ARRAY_SIZE(service.tasks));
+}
+
+/* After pids have wrapped, a process may have a lower one than the opener from which it inherits.
+ */
+static void sharers_are_found_on_both_sides_of_the_openers_pid(void **state)
+{
+	struct family family;
+
+	family_start(&family, reopen(new_file(), O_RDWR));
+	const uint32_t openers[] = {1, family.tasks[1].pid, family.tasks[1].pid + 1, PID_LAST};
+	size_t n_found = 0;
+
+	for (size_t i = 0; i < ARRAY_SIZE(openers); i++) {
+		struct sharers *search = sharers_new(false);
+
+		family.open.opener_tid = openers[i];
+		sharers_add(search, &family.open, family.inos);
+		sharers_lose(search, family.open.id);
+		for (uint32_t pid; sharers_step(search, &pid);) {
+			n_found += pid != 0;
+		}
+		sharers_free(search);
+	}
+	family_has_no_signal(&family);
+	assert_int_equal(n_found, ARRAY_SIZE(openers) * ARRAY_SIZE(family.tasks));
+}
+
+/* No signal is sent here. The ticks of a start time pass 32 bits after 497 days. */
+static void a_signal_counts_for_one_pid_and_one_start_time(void **state)
+{
+	const struct core_task task = {.pid = PID_LAST, .start = (UINT64_C(1) << 32) + 7};
+	struct signaller s = {0};
+
+	signaller_skip(&s, &task);
+	assert_true(signaller_send(&s, &task));
+	assert_false(
+		signaller_send(&s, &(struct core_task){.pid = task.pid, .start = task.start + 1}));
+	for (uint32_t bit = 1; bit < PID_LAST; bit *= 2) {
+		assert_false(signaller_has_sent(PID_LAST - bit));
+	}
+	assert_int_equal(signaller_end(&s), 1);
+	assert_false(signaller_has_sent(PID_LAST));
 }
 
 /* The holder survives its signal, takes another lock, and loses that too. */
@@ -710,6 +754,8 @@ int main(int argc, char **argv)
 		CASE(without_a_record_the_open_file_is_found_at_the_holder),
 		CASE(a_guard_that_cannot_run_is_started_less_and_less_often),
 		cmocka_unit_test(an_open_during_a_search_makes_no_sharer_and_hides_none),
+		cmocka_unit_test(sharers_are_found_on_both_sides_of_the_openers_pid),
+		cmocka_unit_test(a_signal_counts_for_one_pid_and_one_start_time),
 		cmocka_unit_test(a_loss_during_a_search_is_signalled_anew),
 	};
 

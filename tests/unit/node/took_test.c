@@ -94,6 +94,19 @@ static void more_than_there_is_room_for_is_not_measured(void **state)
 	assert_int_equal(COMMITS_MAX, count(&t));
 }
 
+static void the_slots_of_commits_are_used_again(void **state)
+{
+	const uint64_t under_way = COMMITS_MAX - 1, n = 4 * (uint64_t)COMMITS_MAX;
+	struct commits c = {0};
+	struct took t = {0};
+
+	for (uint64_t i = 1; i <= n + under_way; i++) {
+		commits_look(&c, i, i - MIN(i, under_way), i * MS, &t);
+	}
+	assert_int_equal(n, count(&t));
+	assert_int_equal(n * under_way * 1000, t.us);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -102,6 +115,7 @@ int main(void)
 		cmocka_unit_test(a_commit_takes_from_the_log_to_the_majority),
 		cmocka_unit_test(what_another_leader_has_replaced_was_never_committed),
 		cmocka_unit_test(more_than_there_is_room_for_is_not_measured),
+		cmocka_unit_test(the_slots_of_commits_are_used_again),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -166,6 +166,31 @@ static void who_closes_the_ring_is_refused_and_the_other_goes_on(void **state)
 	assert_events(f, "granted a2");
 }
 
+/* A session counts the locks of its processes in HOLDS_SLOTS slots, by pid. */
+static void pids_that_share_a_slot_are_told_apart(void **state)
+{
+	const uint32_t pid = 4194303; /* the highest that Linux gives */
+	struct state_fixture *f = *state;
+
+	asks(f, ann, "x", EX, NULL, PROCESS(pid));
+	asks(f, bob, "y", EX, NULL, PROCESS(20));
+	asks(f, (struct who){2, 2}, "x", EX, NULL, PROCESS(20));
+	blocks(f, (struct who){2, 2}, "x", 20);
+	for (uint32_t i = 1; i <= 3; i++) {
+		const uint32_t other = pid - i * HOLDS_SLOTS;
+
+		asks(f, (struct who){1, 2}, "z", EX, NULL, PROCESS(other));
+		asks(f, (struct who){1, 3}, "y", EX, NULL, PROCESS(other));
+		blocks(f, (struct who){1, 3}, "y", other);
+		assert_events(f, "");
+		release(f, (struct who){1, 3}, "y");
+		release(f, (struct who){1, 2}, "z");
+	}
+	asks(f, (struct who){1, 2}, "y", EX, NULL, PROCESS(pid));
+	blocks(f, (struct who){1, 2}, "y", pid);
+	assert_events(f, "ring a>b>, ended a2");
+}
+
 static void it_is_told_only_where_that_was_asked_for(void **state)
 {
 	struct state_fixture *f = *state;
@@ -591,6 +616,7 @@ int main(void)
 		test_listening(a_snapshot_knows_whom_waits_block),
 		test_listening(ten_thousand_waiters_are_searched_in_no_time),
 		test_listening(a_dense_queue_of_ranges_is_searched_in_bounded_time),
+		test_listening(pids_that_share_a_slot_are_told_apart),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
