@@ -354,6 +354,28 @@ void disk_clear(struct box *b)
 	b->n_owners = 0;
 }
 
+void disk_begin_at(struct box *b, uint64_t index, uint64_t term)
+{
+	static const struct state_hooks no_hooks;
+	struct state *empty = state_new(NULL, &no_hooks);
+	struct state_snapshot *snap;
+	uint8_t *config;
+	size_t config_len;
+
+	disk_clear(b);
+	raft_config_encode(&b->boot, &config, &config_len);
+	env_snap_begin(b, index, term, config, config_len);
+	free(config);
+	state_skip(empty, index);
+	snap = state_snapshot_begin(empty);
+	(void)state_snapshot_next(snap, SIZE_MAX, &b->own); /* all fits */
+	state_snapshot_free(snap);
+	state_free(empty);
+	publish(b, &b->own, index, term);
+	b->prev_index = index;
+	b->prev_term = b->term = term;
+}
+
 void disk_env(struct env *env)
 {
 	env->log_append = env_log_append;

@@ -8,6 +8,9 @@
 #include <utlist.h>
 
 #define STEP_MS 5u
+#define COARSE_STEP_MS 50u /* half of the time between heartbeats */
+/* Some 50 days. The clock passes 32 bits during the first election. */
+#define BEGIN_MS UINT64_C(4294967000)
 
 struct frame {
 	uint64_t from;
@@ -432,7 +435,7 @@ struct world *world_new_with(uint64_t n, bool delegation)
 	struct world *w = xcalloc(1, sizeof *w);
 	struct raft_config boot = {0};
 
-	w->now = 1000000;
+	w->now = BEGIN_MS;
 	node_options_default(&w->options);
 	assert_int_equal(w->options.ttl_ms, TTL_MS);
 	w->options.delegation = delegation;
@@ -458,6 +461,19 @@ struct world *world_new_small_log(void)
 		crash(w, id);
 		w->options.snapshot_log_bytes = 20000;
 		w->options.raft.trailing_entries = 10;
+		restart(w, id);
+	}
+	return w;
+}
+
+struct world *world_new_old(uint64_t index, uint64_t term, uint64_t now_ms)
+{
+	struct world *w = world_new_with(3, true);
+
+	w->now = now_ms;
+	for (uint64_t id = 1; id <= 3; id++) {
+		crash(w, id);
+		disk_begin_at(&w->boxes[id], index, term);
 		restart(w, id);
 	}
 	return w;
@@ -562,10 +578,10 @@ void settle(struct world *w)
 	}
 }
 
-void pass(struct world *w, uint64_t ms)
+static void pass_in_steps(struct world *w, uint64_t ms, uint64_t step_ms)
 {
 	for (uint64_t end = w->now + ms; w->now < end;) {
-		sleep_ms(w, MIN(STEP_MS, end - w->now));
+		sleep_ms(w, MIN(step_ms, end - w->now));
 		for (uint64_t id = 1; id < NODES_MAX; id++) {
 			if (w->boxes[id].node != NULL) {
 				tick(w, id);
@@ -573,6 +589,16 @@ void pass(struct world *w, uint64_t ms)
 		}
 		settle(w);
 	}
+}
+
+void pass(struct world *w, uint64_t ms)
+{
+	pass_in_steps(w, ms, STEP_MS);
+}
+
+void pass_coarsely(struct world *w, uint64_t ms)
+{
+	pass_in_steps(w, ms, COARSE_STEP_MS);
 }
 
 uint64_t leader_of(struct world *w)

@@ -102,6 +102,8 @@ struct world *world_new_with(uint64_t n, bool delegation);
 /* Start 3 nodes that soon take a snapshot, and keep few entries before it. They delegate no locks,
  * so that locks fill the log. */
 struct world *world_new_small_log(void);
+/* Start 3 nodes whose logs are empty and go on after `index`. Locks can be delegated. */
+struct world *world_new_old(uint64_t index, uint64_t term, uint64_t now_ms);
 void world_free(struct world *w);
 
 /* --- disks, for node_fixture.c: node_disk.c ---------------------------------------------- */
@@ -116,6 +118,8 @@ void disk_publish(struct box *b);
 /* disk_crash() loses the queued operations, disk_clear() erases the disk. */
 void disk_crash(struct box *b);
 void disk_clear(struct box *b);
+/* Replace all on the disk by the snapshot of an empty state at `index`. */
+void disk_begin_at(struct box *b, uint64_t index, uint64_t term);
 
 /* --- nodes ------------------------------------------------------------------------------- */
 
@@ -150,6 +154,8 @@ void flush(struct world *w, uint64_t id);
 void settle(struct world *w);
 /* The same, while time passes and all timers run. */
 void pass(struct world *w, uint64_t ms);
+/* The same with a tenth of the work, for long times: timers may be 50 ms late. */
+void pass_coarsely(struct world *w, uint64_t ms);
 /* Wait until a leader is ready and every running node has a lease. Returns the leader. */
 uint64_t settled_leader(struct world *w);
 uint64_t leader_of(struct world *w); /* 0: none that is ready */

@@ -177,6 +177,21 @@ static void the_log_of_one_member_repairs_all(void **state)
 	assert_int_equal(node_at(w, 1)->own->compaction.faults, 0); /* nothing was reported lost */
 }
 
+/* Node 2 has more chunks than it can ask for at a time. */
+static void each_further_damage_is_repaired_too(void **state)
+{
+	struct world *w = *state;
+
+	for (int i = 0; i < REPAIR_ROUNDS; i++) {
+		damage(w, 2);
+		assert_true(backlog_usage(node_at(w, 2)->own->disk_queues.backlog).damaged >
+			    REPAIR_ROUNDS);
+		pass_coarsely(w, TTL_MS);
+		assert_int_equal(node_at(w, 2)->damage.chunks, 0);
+		assert_true(can_read(w, 2, middle));
+	}
+}
+
 /* The log changes older messages, which are lost. */
 static void the_log_repairs_what_it_has_although_other_messages_are_lost(void **state)
 {
@@ -373,6 +388,7 @@ int main(void)
 		TEST(a_salvage_is_refused_without_a_stall_and_while_a_member_is_away),
 		TEST(the_command_for_one_stall_does_not_end_another),
 		TEST(the_only_node_that_has_salvaged_does_not_remove_itself),
+		TEST(each_further_damage_is_repaired_too),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

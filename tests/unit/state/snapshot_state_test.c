@@ -438,7 +438,7 @@ int main(void)
 		cmocka_unit_test(lock_with_many_claims_takes_several_records),
 		unit_test_with_state(session_with_all_locks_may_end_in_between),
 		unit_test_with_state(waiter_with_a_promise_may_cancel_in_between),
-		unit_test_with_state(slices_keep_to_their_budget),
+		cmocka_unit_test_setup_teardown(slices_keep_to_their_budget, setup_young, teardown),
 		cmocka_unit_test(snapshot_may_be_given_up_and_outlive_the_state),
 		cmocka_unit_test(a_snapshot_keeps_the_formats_of_clients),
 		unit_test_with_state(digest_tells_states_apart),

@@ -439,17 +439,25 @@ static inline const char *picture(struct state_fixture *f, const char *name)
 
 /* --- setup and teardown ------------------------------------------------------------------- */
 
-/* Make a state with sessions for nodes 1 to `nodes`. */
-static inline struct state_fixture *fixture_new(const struct state_limits *limits, uint64_t nodes)
+/* Make a state with sessions for nodes 1 to `nodes`, whose log goes on after `index`. */
+static inline struct state_fixture *fixture_new_at(
+	uint64_t index, const struct state_limits *limits, uint64_t nodes)
 {
 	struct state_fixture *f = xcalloc(1, sizeof *f);
 
 	f->state = state_new(limits, hooks_of(f));
+	f->index = index;
 	f->unix_ms = 1700000000000;
 	for (uint64_t n = 1; n <= nodes; n++) {
 		open_session(f, n, false);
 	}
 	return f;
+}
+
+/* The log passes 32 bits with its third entry. */
+static inline struct state_fixture *fixture_new(const struct state_limits *limits, uint64_t nodes)
+{
+	return fixture_new_at(UINT32_MAX - 2, limits, nodes);
 }
 
 static inline void fixture_free(struct state_fixture *f)
@@ -461,6 +469,13 @@ static inline void fixture_free(struct state_fixture *f)
 static inline int setup(void **state)
 {
 	*state = fixture_new(NULL, 4);
+	return 0;
+}
+
+/* For tests that depend on the bytes of small numbers. */
+static inline int setup_young(void **state)
+{
+	*state = fixture_new_at(0, NULL, 4);
 	return 0;
 }
 

@@ -298,7 +298,9 @@ int main(void)
 		unit_test_with_state(snapshots_are_of_one_moment_whatever_happens_meanwhile),
 		unit_test_with_state(a_snapshot_that_is_given_up_leaves_nothing_behind),
 		cmocka_unit_test(what_is_no_tree_is_refused),
-		unit_test_with_state(without_links_a_snapshot_is_what_it_was_before_there_were_any),
+		cmocka_unit_test_setup_teardown(
+			without_links_a_snapshot_is_what_it_was_before_there_were_any, setup_young,
+			teardown),
 		cmocka_unit_test(a_further_name_is_of_a_value),
 		unit_test_with_state(only_links_make_a_snapshot_one_of_the_new_format),
 	};
