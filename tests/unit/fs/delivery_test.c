@@ -154,6 +154,24 @@ static void a_failed_command_counts_unless_the_worker_outlives_it(void **state)
 	assert_int_equal(asks(&read_on, false, false), DELIVERY_DONE);
 }
 
+static void each_bad_end_of_a_worker_alone_has_its_reason(void **state)
+{
+	static const char *const reasons[] = {
+		[TASK_ENDS] = "may have failed: its exit status is unknown",
+		[TASK_FAILS] = "has exited with an error",
+		[TASK_KILLED] = "was killed",
+	};
+
+	for (enum task_end end = TASK_ENDS; end <= TASK_KILLED; end++) {
+		const struct delivery_event exit = {.kind = DELIVERY_EXIT, .process = {HEAD, end}};
+		struct delivery d = in_state(DELIVERY_CLOSED);
+		const struct delivery_outcome outcome = delivery_step(&d, &exit);
+
+		assert_int_equal(outcome.fate, DELIVERY_FAILED);
+		assert_string_equal(outcome.reason, reasons[end]);
+	}
+}
+
 static void an_ancestor_that_has_passed_the_file_on_is_not_awaited(void **state)
 {
 	struct delivery d = in_state(DELIVERY_READ);
@@ -263,6 +281,7 @@ int main(void)
 		cmocka_unit_test(a_message_that_was_read_in_part_fails_with_the_better_reason),
 		cmocka_unit_test(no_sequence_of_events_breaks_an_invariant),
 		cmocka_unit_test(each_broken_invariant_is_found),
+		cmocka_unit_test(each_bad_end_of_a_worker_alone_has_its_reason),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "include/coordfs/rights.h"
+#include "include/coordfs/token.h"
 #include "include/coordfs/util.h"
 
 static struct rights rights_of(const char *rule)
@@ -38,19 +39,62 @@ static void a_rule_covers_the_names_that_begin_with_its_prefix(void **state)
 	assert_false(allows("write:cache/ci/", VERB_WRITE, FOLDER_CACHE, "ci"));
 }
 
-static void verbs_include_others(void **state)
-{
-	/* For READ, PUSH, TAKE, LOCK, WRITE and SHARE. */
-	static const char *const table[][2] = {{"read:queues/", "ynnnnn"},
-		{"push:queues/", "nynnnn"}, {"take:queues/", "ynynnn"}, {"lock:locks/", "ynnyny"},
-		{"share:cache/", "ynnnny"}, {"write:cache/", "yyyyyy"}};
+/* The letters are in the order of the enums. */
+static const struct {
+	const char *verbs;   /* that it includes */
+	const char *folders; /* in which a rule may have it */
+} meanings[VERBS_] = {
+	[VERB_READ] = {"ynnnnn", "yyy"},
+	[VERB_PUSH] = {"nynnnn", "ynn"},
+	[VERB_TAKE] = {"ynynnn", "ynn"},
+	[VERB_LOCK] = {"ynnyny", "nyy"},
+	[VERB_WRITE] = {"yyyyyy", "yyy"},
+	[VERB_SHARE] = {"ynnnny", "nyy"},
+};
 
-	for (size_t i = 0; i < ARRAY_SIZE(table); i++) {
-		for (enum verb verb = 0; verb < VERBS_; verb++) {
-			assert_int_equal(allows(table[i][0], verb,
-						 rights_of(table[i][0]).rules[0].folder, "x"),
-				table[i][1][verb] == 'y');
+static void check_rule_alone(const struct access *rule)
+{
+	const bool is_valid = meanings[rule->verb].folders[rule->folder] == 'y';
+	char text[RIGHTS_TEXT_BYTES];
+
+	(void)access_text(rule, text);
+	assert_int_equal(rights_add(&(struct rights){0}, text) == NULL, is_valid);
+	for (enum verb verb = 0; verb < VERBS_ && is_valid; verb++) {
+		for (enum folder folder = 0; folder < FOLDERS_; folder++) {
+			assert_int_equal(allows(text, verb, folder, "x"),
+				folder == rule->folder && meanings[rule->verb].verbs[verb] == 'y');
 		}
+	}
+}
+
+static void each_verb_includes_others_only_in_its_folder(void **state)
+{
+	for (enum verb verb = 0; verb < VERBS_; verb++) {
+		assert_int_equal(strlen(meanings[verb].verbs), VERBS_);
+		assert_int_equal(strlen(meanings[verb].folders), FOLDERS_);
+		for (enum folder folder = 0; folder < FOLDERS_; folder++) {
+			check_rule_alone(&(struct access){verb, folder});
+		}
+	}
+}
+
+static void each_limit_alone_counts_and_passes_to_a_successor(void **state)
+{
+	const struct rights alone[] = {
+		rights_of("read:cache/a"), {.max_ttl_ms = 5000}, {.quota = 7}};
+
+	/* A new limit needs a row above. */
+	assert_int_equal(
+		sizeof(struct rights), offsetof(struct rights, max_ttl_ms) + 2 * sizeof(uint64_t));
+	for (const struct rights *r = alone; r < alone + ARRAY_SIZE(alone); r++) {
+		struct core_token successor = {0};
+
+		assert_true(rights_are_limited(r));
+		token_inherit_rights(&successor, &(struct core_token){.rights = *r});
+		assert_int_equal(successor.rights.has_rules, r->has_rules);
+		assert_int_equal(successor.rights.n_rules, r->n_rules);
+		assert_int_equal(successor.rights.max_ttl_ms, r->max_ttl_ms);
+		assert_int_equal(successor.rights.quota, r->quota);
 	}
 }
 
@@ -100,7 +144,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_rule_covers_the_names_that_begin_with_its_prefix),
-		cmocka_unit_test(verbs_include_others),
+		cmocka_unit_test(each_verb_includes_others_only_in_its_folder),
+		cmocka_unit_test(each_limit_alone_counts_and_passes_to_a_successor),
 		cmocka_unit_test(wrong_rules_are_refused),
 		cmocka_unit_test(two_rules_in_one_are_refused_unless_a_token_has_them),
 		cmocka_unit_test(rules_have_limits_and_keep_their_text),

@@ -295,6 +295,52 @@ static void whole_lines_raises_the_format_of_the_state(void **state)
 	assert_int_equal(state_format(node_at(w, 2)->state), WIRE_FORMAT_WHOLE_LINES);
 }
 
+static void assert_settings(struct world *w, const struct core_queue_attr *expected)
+{
+	for (uint64_t id = 1; id <= 4; id++) {
+		struct core_queue_info info;
+
+		assert_true(core_queue_find(core_at(w, id), name_of(Q), &info));
+		for (size_t i = 0; i < QUEUE_SETTINGS_N; i++) {
+			const struct queue_setting *s = &queue_settings[i];
+
+			if (queue_setting_get(s, &info.attr) != queue_setting_get(s, expected)) {
+				fail_msg("node %" PRIu64 " has a wrong %s", id, s->name);
+			}
+		}
+	}
+}
+
+/* Each request has new values for all settings, and only its mask keeps the others out. Node 3
+ * reads the result from a snapshot, and the client from its feed. */
+static void each_setting_alone_changes_on_all_machines(void **state)
+{
+	struct world *w = *state;
+	struct core_queue_attr expected = info_of(w, Q).attr;
+
+	elect(w, 1);
+	start_client(w, 4, 2);
+	for (size_t i = 0; i < QUEUE_SETTINGS_N; i++) {
+		const struct queue_setting *s = &queue_settings[i];
+		struct core_queue_attr request = {0};
+
+		for (const struct queue_setting *other = queue_settings;
+			other < queue_settings + QUEUE_SETTINGS_N; other++) {
+			const uint64_t now = queue_setting_get(other, &expected);
+
+			queue_setting_put(other, &request,
+				other->range.type == QUANTITY_FLAG ? !now : now + 3600 * (i + 1));
+		}
+		queue_setting_put(s, &expected, queue_setting_get(s, &request));
+		set_attr(w, &request, s->bit);
+		(void)core_snapshot_take(core_at(w, 3));
+		a_while(w);
+		crash(w, 3);
+		restart(w, 3);
+		assert_settings(w, &expected);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -311,6 +357,7 @@ int main(void)
 		queue_test(only_a_main_queue_takes_delays_and_keys),
 		queue_test(timers_of_removed_messages_do_not_keep_others_from_coming),
 		queue_test(whole_lines_raises_the_format_of_the_state),
+		queue_test(each_setting_alone_changes_on_all_machines),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
