@@ -140,6 +140,7 @@ unit_tests = [
   ['input/retry', 'ctl'],
   ['input/endpoints', 'ctl', ['-Wl,--wrap=getaddrinfo,--wrap=freeaddrinfo,--wrap=clock_gettime']],
   ['input/crontab', 'ctl'],
+  ['input/meter', 'ctl', ['-Wl,--wrap=clock_gettime,--wrap=isatty,--wrap=tcgetattr']],
   ['input/period', 'core', [], ['../../ctl/locks/period.c']],
   ['input/quantity', 'core'],
   ['input/redact', 'ctl'],

@@ -229,6 +229,27 @@ for _ in range(2500):
 	exec 8<&-
 }
 
+has_grants() { [ "$(grep '"lock.granted"' "$work/listener" | grep -c '"ring"')" -ge "$1" ]; } # COUNT
+
+# The API keeps 4096 lines for its listeners. Each round fits, and all together fill that ring three times.
+a_listener_of_the_api_gets_each_of_many_events_once() {
+	local round
+
+	curl -sN "$(url 1)/events?kept=1" >"$work/listener" &
+	process[listener]=$!
+	wait_until 5 test -s "$work/listener"
+	for round in 1 2 3 4 5; do
+		python3 -c 'import fcntl, sys
+f = open(sys.argv[1], "w")
+for _ in range(1250):
+    fcntl.flock(f, fcntl.LOCK_EX)
+    fcntl.flock(f, fcntl.LOCK_UN)' "$(lock 1 ring)"
+		wait_until 10 has_grants $((round * 1250))
+	done
+	drop listener
+	jq -e -n -R '[inputs | fromjson? | select(.event == "lock.granted" and .lock == "ring") | .n] | length == 6250 and . == unique' "$work/listener"
+}
+
 poll_and_non_blocking_reads_work() {
 	cat >"$work/poll.py" <<-'PYTHON'
 		import fcntl, json, os, select, sys
@@ -364,6 +385,7 @@ run_cases \
 	what_is_rare_is_kept_for_tail \
 	many_read_at_once_and_the_dead_leave_nothing \
 	a_reader_that_does_not_read_is_told_how_much_it_missed \
+	a_listener_of_the_api_gets_each_of_many_events_once \
 	poll_and_non_blocking_reads_work \
 	a_blocked_read_can_be_interrupted \
 	a_change_of_leader_and_a_lost_session_are_told \

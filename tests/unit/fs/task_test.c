@@ -27,6 +27,7 @@
 #include "common/guesses.h"
 #include "include/coordfs/util.h"
 #include "fs/base/status_errno.h"
+#include "fs/proc/callers.h"
 #include "fs/proc/exits.h"
 #include "fs/proc/proc.h"
 #include "fs/proc/syscall.h"
@@ -851,6 +852,23 @@ static void the_open_of_a_32_bit_program_is_understood(void **state)
 }
 #endif
 
+/* Linux gives no thread a number above 4194303, so all but the first count as ended. */
+static void callers_that_have_ended_do_not_pile_up(void **state)
+{
+	struct callers all = {0};
+	size_t n;
+
+	callers_add(&all, (uint32_t)gettid());
+	for (uint32_t i = 1; i <= 1000; i++) {
+		callers_add(&all, 4194303 + i);
+		assert_in_range(all.n, 2, 64);
+	}
+	n = all.n;
+	callers_remove(&all, (uint32_t)gettid());
+	assert_int_equal(all.n, n - 1);
+	callers_clear(&all);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -881,6 +899,7 @@ int main(void)
 		cmocka_unit_test(the_open_of_a_32_bit_program_is_understood),
 #endif
 		cmocka_unit_test(every_refusal_has_an_errno),
+		cmocka_unit_test(callers_that_have_ended_do_not_pile_up),
 	};
 
 	timed_call_limit(LOOK_MS, 16);
