@@ -576,8 +576,7 @@ static void an_open_during_a_search_makes_no_sharer_and_hides_none(void **state)
 	assert_int_equal(n_found, ARRAY_SIZE(service.tasks));
 }
 
-/* After pids have wrapped, a process may have a lower one than the opener from which it inherits.
- */
+/* After pids have wrapped, a sharer may have a lower one than the opener. */
 static void sharers_are_found_on_both_sides_of_the_openers_pid(void **state)
 {
 	struct family family;

@@ -2,7 +2,7 @@
  * causes_test.c - each cause of a problem alone makes the status report it, and nothing else. The
  * cases come from the code's lists.
  */
-#include "tests/unit/node/cache_node_fixture.h"
+#include "tests/unit/node/periodic_fixture.h"
 
 #include <cjson/cJSON.h>
 
@@ -207,30 +207,6 @@ static void each_fault_of_a_connection_has_its_own_reason_and_advice(void **stat
 }
 
 /* --- cron ----------------------------------------------------------------------------------- */
-
-static uint64_t make(struct world *w, uint64_t dir, const char *name, uint32_t mode)
-{
-	const struct core_cache_create request = {.dir = dir,
-		.name = name_of(name),
-		.directory = (mode & 0100) != 0,
-		.attr.mode = mode};
-	struct one o = {0};
-
-	o.op = core_cache_create(core_at(w, 1), &request, on_done, &o);
-	a_while(w);
-	assert_answer(&o, ST_OK);
-	return o.result;
-}
-
-static void put_synced(struct world *w, uint64_t file, const char *text)
-{
-	struct one o;
-
-	put(w, 1, file, text);
-	sync_begin(w, 1, file, &o);
-	a_while(w);
-	assert_answer(&o, ST_OK);
-}
 
 /* coordctl and the nodes each have a list of these marks. */
 static void each_warning_of_cron_has_its_own_text(void **state)

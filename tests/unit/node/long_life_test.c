@@ -109,7 +109,7 @@ static void restart_from_a_snapshot(struct world *w, uint64_t id)
 	(void)settled_leader(w);
 }
 
-/* The log and the term pass `limit` in one of the rounds, and `lead` decides at which entry. */
+/* The log, the term and the clock pass `limit` during the work. `lead` decides at which step. */
 static void work_across(uint64_t limit, uint64_t lead)
 {
 	struct world *w = world_new_old(limit - lead, limit - 3, limit - 40 * lead);

@@ -1,39 +1,13 @@
 /*
  * periodic_test.c - which records of periodic jobs are a problem.
  */
-#include "tests/unit/node/cache_node_fixture.h"
+#include "tests/unit/node/periodic_fixture.h"
 
 #include "core/base/base.h"
-
-static uint64_t make(struct world *w, uint64_t dir, const char *name, uint32_t mode)
-{
-	const struct core_cache_create request = {.dir = dir,
-		.name = name_of(name),
-		.directory = (mode & 0100) != 0,
-		.attr.mode = mode};
-	struct one o = {0};
-
-	notice(w, 1);
-	o.op = core_cache_create(core_at(w, 1), &request, on_done, &o);
-	flush(w, 1);
-	a_while(w);
-	assert_answer(&o, ST_OK);
-	return o.result;
-}
 
 static uint64_t new_job(struct world *w)
 {
 	return make(w, make(w, CORE_CACHE_ROOT, "once-per-day", 01777), "dump", 0644);
-}
-
-static void put_synced(struct world *w, uint64_t file, const char *text)
-{
-	struct one o;
-
-	put(w, 1, file, text);
-	sync_begin(w, 1, file, &o);
-	a_while(w);
-	assert_answer(&o, ST_OK);
 }
 
 static void record(struct world *w, uint64_t file, const char *result, uint64_t due_in_s)

@@ -166,7 +166,7 @@ static void a_watcher_gets_all_recent_changes_or_is_told_to_list(void **state)
 	struct node *n = node_at(w, 1);
 	uint64_t before[16];
 
-	(void)changes_after(w, 0);
+	(void)changes_after(w, 0); /* the first question starts the recording */
 	for (long step = 0; step < (long)ARRAY_SIZE(before); step++) {
 		uint64_t file;
 
