@@ -174,12 +174,25 @@ bool http_is_gone(const struct http_request *r)
 	return true;
 }
 
+/* A socket at [::] shows an address of IPv4 as one of IPv6. Name it as a socket at 0.0.0.0 does. */
+static int name_addr(const struct sockaddr *addr, char *ret_text, size_t size)
+{
+	if (addr->sa_family == AF_INET6) {
+		const struct in6_addr *ip = &((const struct sockaddr_in6 *)addr)->sin6_addr;
+
+		if (IN6_IS_ADDR_V4MAPPED(ip)) {
+			return uv_inet_ntop(AF_INET, &ip->s6_addr[12], ret_text, size);
+		}
+	}
+	return uv_ip_name(addr, ret_text, size);
+}
+
 void conn_addr(const struct conn *c, char *ret_addr, size_t size)
 {
 	const union MHD_ConnectionInfo *info =
 		MHD_get_connection_info(c->mhd, MHD_CONNECTION_INFO_CLIENT_ADDRESS);
 
-	if (info == NULL || uv_ip_name(info->client_addr, ret_addr, size) < 0) {
+	if (info == NULL || name_addr(info->client_addr, ret_addr, size) < 0) {
 		(void)snprintf(ret_addr, size, "unknown");
 	}
 }
@@ -197,11 +210,11 @@ bool http_is_local(const struct http_request *r)
 	socklen_t len = sizeof own;
 
 	conn_addr(r->conn, from, sizeof from);
-	if (strncmp(from, "127.", 4) == 0 || strncmp(from, "::ffff:127.", 11) == 0) {
+	if (strncmp(from, "127.", 4) == 0) {
 		return true;
 	}
 	return getsockname(r->conn->fd, (struct sockaddr *)&own, &len) == 0 &&
-	       uv_ip_name((struct sockaddr *)&own, to, sizeof to) == 0 && strcmp(from, to) == 0;
+	       name_addr((struct sockaddr *)&own, to, sizeof to) == 0 && strcmp(from, to) == 0;
 }
 
 bool http_is_certified(const struct http_request *r)

@@ -107,6 +107,12 @@ static void set_options(int fd)
 	(void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
 }
 
+static bool is_any_ipv6(const struct sockaddr *addr)
+{
+	return addr->sa_family == AF_INET6 &&
+	       IN6_IS_ADDR_UNSPECIFIED(&((const struct sockaddr_in6 *)addr)->sin6_addr);
+}
+
 int listen_at(const struct sockaddr *addr, socklen_t len)
 {
 	int fd = socket(addr->sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
@@ -116,6 +122,10 @@ int listen_at(const struct sockaddr *addr, socklen_t len)
 	}
 	if (addr->sa_family != AF_UNIX) {
 		set_options(fd);
+	}
+	if (is_any_ipv6(addr)) {
+		/* IPv4 too, whatever net.ipv6.bindv6only says. Before bind(), this cannot fail. */
+		(void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &(int){0}, sizeof(int));
 	}
 	if (bind(fd, addr, len) < 0 || listen(fd, LISTEN_BACKLOG) < 0) {
 		close_if_open(fd);
@@ -290,6 +300,19 @@ int listen_choose_given(const char *addr, char *ret_addr, size_t size, char *err
 	return choose(addr, true, ret_addr, size, err, err_size);
 }
 
+/* [::] means all addresses of the machine, also if its kernel has no IPv6. */
+static int listen_at_found(const struct addrinfo *a)
+{
+	const int rc = listen_at(a->ai_addr, a->ai_addrlen);
+	struct sockaddr_in any = {.sin_family = AF_INET};
+
+	if (rc != -EAFNOSUPPORT || !is_any_ipv6(a->ai_addr)) {
+		return rc;
+	}
+	any.sin_port = ((const struct sockaddr_in6 *)a->ai_addr)->sin6_port;
+	return listen_at((const struct sockaddr *)&any, sizeof any);
+}
+
 int listen_open(const char *addr, char *err, size_t err_size)
 {
 	struct addrinfo *list = NULL;
@@ -307,7 +330,7 @@ int listen_open(const char *addr, char *err, size_t err_size)
 	rc = -EADDRNOTAVAIL;
 	/* A name may have an address that this machine lacks, such as ::1 without IPv6. */
 	for (const struct addrinfo *a = list; a != NULL && rc < 0; a = a->ai_next) {
-		rc = listen_at(a->ai_addr, a->ai_addrlen);
+		rc = listen_at_found(a);
 	}
 	freeaddrinfo(list);
 	if (rc < 0) {

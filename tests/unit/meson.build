@@ -161,7 +161,7 @@ unit_tests = [
   ['io/identity_power', 'io', [], ['io/power.c']],
   ['io/journal_file', 'daemon', [], ['../../daemon/supervision/journal_file.c']],
   ['io/lanes', 'io'],
-  ['io/listen', 'io'],
+  ['io/listen', 'io', ['-Wl,--wrap=socket']],
   ['io/log', 'io'],
   ['io/process_fields', 'all', ['-Wl,--wrap=execv,--wrap=fuse_session_fd'], ['random_message.c']],
   ['io/clients', 'io'],

@@ -3,13 +3,18 @@
  */
 #include "daemon/net/listen.h"
 
+#include <errno.h>
+#include <netinet/in.h>
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <unistd.h>
 
 #include <cmocka.h>
+
+#include "common/format.h"
 
 /* For documentation (RFC 5737): no machine has it. */
 #define ELSEWHERE "192.0.2.1:7101"
@@ -39,10 +44,62 @@ static void a_socket_of_the_former_process_stays_where_it_is(void **state)
 	(void)close(fd);
 }
 
+static bool lacks_ipv6; /* the kernel; otherwise it behaves as with net.ipv6.bindv6only=1 */
+
+int __real_socket(int family, int type, int protocol);
+int __wrap_socket(int family, int type, int protocol);
+int __wrap_socket(int family, int type, int protocol)
+{
+	int fd;
+
+	if (family == AF_INET6 && lacks_ipv6) {
+		errno = EAFNOSUPPORT;
+		return -1;
+	}
+	fd = __real_socket(family, type, protocol);
+	(void)setsockopt(fd, SOL_SOCKET, SO_BINDTODEVICE, "lo", sizeof "lo"); /* no other machine */
+	if (fd >= 0 && family == AF_INET6) {
+		(void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &(int){1}, sizeof(int));
+	}
+	return fd;
+}
+
+/* Returns a socket that keeps others from a free port, though not coordd. */
+static int reserve_port(struct sockaddr_in *ret_addr)
+{
+	const int fd = socket(AF_INET, SOCK_STREAM, 0);
+
+	*ret_addr = (struct sockaddr_in){AF_INET, 0, {htonl(INADDR_LOOPBACK)}};
+	assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)), 0);
+	assert_int_equal(bind(fd, (struct sockaddr *)ret_addr, sizeof *ret_addr), 0);
+	assert_int_equal(
+		getsockname(fd, (struct sockaddr *)ret_addr, &(socklen_t){sizeof *ret_addr}), 0);
+	return fd;
+}
+
+static void all_addresses_include_ipv4_whatever_the_kernel_does_with_ipv6(void **state)
+{
+	for (int round = 0; round < 2; round++) {
+		struct sockaddr_in addr;
+		const int reserved = reserve_port(&addr), caller = socket(AF_INET, SOCK_STREAM, 0);
+		char err[256];
+		int fd;
+
+		lacks_ipv6 = round == 1;
+		fd = listen_open(FORMAT(16, "[::]:%u", ntohs(addr.sin_port)), err, sizeof err);
+		assert_true(fd >= 0);
+		assert_int_equal(connect(caller, (struct sockaddr *)&addr, sizeof addr), 0);
+		(void)close(caller);
+		(void)close(fd);
+		(void)close(reserved);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_socket_of_the_former_process_stays_where_it_is),
+		cmocka_unit_test(all_addresses_include_ipv4_whatever_the_kernel_does_with_ipv6),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
