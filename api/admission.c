@@ -45,6 +45,18 @@ static bool is_from_own_page(const struct http_request *r, const char *host)
 	return origin == NULL || (from != NULL && host != NULL && strcasecmp(from + 3, host) == 0);
 }
 
+static const char *why_unauthorized(const struct api *a, const struct http_request *r)
+{
+	if (api_token(a, r) != NULL) {
+		return "your token has expired";
+	}
+	if (a->o.is_client && http_token_has_form(http_bearer(r))) {
+		return "this machine is a client, whose port takes no token of the cluster: ask a "
+		       "server";
+	}
+	return "Authorization: Bearer TOKEN is missing or wrong";
+}
+
 /* Refuses the request if it returns false. An unknown path needs a token too. */
 static bool has_role(const struct api *a, struct http_request *r, const struct route *route)
 {
@@ -53,10 +65,7 @@ static bool has_role(const struct api *a, struct http_request *r, const struct r
 	}
 	if (api_role(a, r) == ROLE_NONE) {
 		http_answer_header(r, MHD_HTTP_HEADER_WWW_AUTHENTICATE, "Bearer realm=\"coordfs\"");
-		api_refuse(r, MHD_HTTP_UNAUTHORIZED, "unauthorized",
-			api_token(a, r) != NULL
-				? "your token has expired"
-				: "Authorization: Bearer TOKEN is missing or wrong");
+		api_refuse(r, MHD_HTTP_UNAUTHORIZED, "unauthorized", why_unauthorized(a, r));
 		return false;
 	}
 	return route == NULL || api_needs(a, r, route->role);

@@ -14,12 +14,24 @@
 #include "include/coordfs/cluster_time.h"
 #include "api/internal.h"
 #include "common/utf8.h"
+#include "daemon/net/client_token.h"
 
 /* --- tokens and their roles ------------------------------------------------------------ */
 
-static bool shows_token_of_cluster(const struct api *a, const struct http_request *r)
+static bool begins_like_token(const char *text)
 {
-	return !a->o.is_client && http_token_has_form(http_bearer(r));
+	text += strspn(text, " \t\"'");
+	return strncmp(text, HTTP_TOKEN_PREFIX, strlen(HTTP_TOKEN_PREFIX)) == 0 ||
+	       strncmp(text, CLIENT_TOKEN_PREFIX, strlen(CLIENT_TOKEN_PREFIX)) == 0;
+}
+
+/* Valid or not: it may be cut, quoted, a client token, or behind another scheme than Bearer. */
+static bool shows_token_of_cluster(const struct http_request *r)
+{
+	const char *header = http_header(r, MHD_HTTP_HEADER_AUTHORIZATION);
+
+	return header != NULL &&
+	       (begins_like_token(header) || begins_like_token(header + strcspn(header, " \t")));
 }
 
 /* Even a port that needs no token holds a token of the cluster to its role and its rules. */
@@ -27,7 +39,7 @@ static bool goes_by_token(const struct api *a, const struct http_request *r)
 {
 	struct http_peer peer;
 
-	return !http_peer(r, &peer) && (a->needs_token || shows_token_of_cluster(a, r));
+	return !http_peer(r, &peer) && (a->needs_token || shows_token_of_cluster(r));
 }
 
 const struct core_token *api_token(const struct api *a, const struct http_request *r)
@@ -40,7 +52,8 @@ bool api_token_is_in_doubt(const struct api *a, const struct http_request *r)
 	const struct core_token *t;
 	const struct route *route;
 
-	if (r == a->checks.checked || !goes_by_token(a, r) || !shows_token_of_cluster(a, r)) {
+	if (r == a->checks.checked || !goes_by_token(a, r) || a->o.is_client ||
+		!http_token_has_form(http_bearer(r))) {
 		return false;
 	}
 	route = api_route(r);

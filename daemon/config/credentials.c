@@ -18,8 +18,7 @@
 #include "common/textfile.h"
 
 #define TOKEN_BYTES_MIN 16
-#define PREFIX "cfh_"
-#define PREFIX_CHARS (sizeof PREFIX - 1)
+#define PREFIX_CHARS (sizeof HTTP_TOKEN_PREFIX - 1)
 
 _Static_assert(
 	PREFIX_CHARS + (size_t)HTTP_TOKEN_RANDOM_BYTES / 3 * 4 == HTTP_TOKEN_CHARS, "base64");
@@ -67,7 +66,7 @@ void http_token_make(const uint8_t random[HTTP_TOKEN_RANDOM_BYTES],
 {
 	struct base64_encode_ctx ctx;
 
-	memcpy(ret_text, PREFIX, PREFIX_CHARS);
+	memcpy(ret_text, HTTP_TOKEN_PREFIX, PREFIX_CHARS);
 	base64url_encode_init(&ctx);
 	(void)base64_encode_update(&ctx, ret_text + PREFIX_CHARS, HTTP_TOKEN_RANDOM_BYTES, random);
 	ret_text[HTTP_TOKEN_CHARS] = '\0';
@@ -77,7 +76,7 @@ void http_token_make(const uint8_t random[HTTP_TOKEN_RANDOM_BYTES],
 
 bool http_token_has_form(const char *text)
 {
-	return text != NULL && strncmp(text, PREFIX, PREFIX_CHARS) == 0 &&
+	return text != NULL && strncmp(text, HTTP_TOKEN_PREFIX, PREFIX_CHARS) == 0 &&
 	       strlen(text) == HTTP_TOKEN_CHARS;
 }
 

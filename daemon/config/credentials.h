@@ -43,8 +43,9 @@ const struct core_token *credentials_find(const struct credentials *c, const cha
 
 /* --- HTTP tokens of the cluster ------------------------------------------------------------- */
 
+#define HTTP_TOKEN_PREFIX "cfh_"
 #define HTTP_TOKEN_RANDOM_BYTES 30u
-#define HTTP_TOKEN_CHARS 44u /* "cfh_", and those bytes in base64url */
+#define HTTP_TOKEN_CHARS 44u /* the prefix, and those bytes in base64url */
 
 /* Make a token of random bytes: its text, and the id and the hash in the servers' record. */
 void http_token_make(const uint8_t random[HTTP_TOKEN_RANDOM_BYTES],
