@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
@@ -14,6 +15,7 @@
 
 #include "common/format.h"
 #include "common/roles.h"
+#include "common/sha256.h"
 #include "ctl/ctl.h"
 
 #define FRESH_MS 1000u            /* as often as a node reads its own file */
@@ -26,7 +28,12 @@ static bool is_token_copied;
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static char *present, *accepted; /* owned; NULL: none yet */
 static char *former;             /* owned: was accepted before `accepted`, and differs; or NULL */
+static char *in_file;            /* owned; NULL: the last read has found no token */
 static uint64_t read_ms;
+static uint64_t unreadable_ms; /* since when `in_file` is NULL */
+/* A hash of the token or the error that was reported last; 0: none. The processes of one command
+ * share it, so that only one of them reports. */
+static _Atomic uint64_t *reported;
 
 static void set(char **to, const char *token)
 {
@@ -34,7 +41,40 @@ static void set(char **to, const char *token)
 	*to = xstrdup(token);
 }
 
-/* A file may be missing or empty while it is replaced. */
+static uint64_t hash_of(const char *text)
+{
+	uint8_t digest[SHA256_DIGEST_SIZE];
+	struct sha256_ctx ctx;
+	uint64_t hash;
+
+	sha256_init(&ctx);
+	sha256_update(&ctx, strlen(text), (const uint8_t *)text);
+	sha256_finish(&ctx, digest);
+	memcpy(&hash, digest, sizeof hash);
+	return hash | 1;
+}
+
+/* Say why the file is of no use, unless that was said about this token or error. */
+static void report_once(const char *about, const char *why)
+{
+	if (atomic_exchange(reported, hash_of(about)) != hash_of(about)) {
+		(void)fprintf(
+			stderr, "coordctl: warning: %s; the former token stays in use\n", why);
+	}
+}
+
+/* A file may be missing or empty for a moment while it is replaced. */
+static void note_unreadable(const char *err)
+{
+	if (in_file != NULL) {
+		free(TAKE(in_file));
+		unreadable_ms = read_ms;
+	}
+	if (read_ms >= unreadable_ms + FRESH_MS) {
+		report_once(err, err);
+	}
+}
+
 static void read_file(void)
 {
 	CLEANUP(freep) char *token = NULL;
@@ -43,14 +83,22 @@ static void read_file(void)
 
 	read_ms = ctl_now_ms();
 	if (present != NULL &&
-		(is_token_copied || stat(token_name, &st) < 0 || !S_ISREG(st.st_mode))) {
+		(is_token_copied || (stat(token_name, &st) == 0 && !S_ISREG(st.st_mode)))) {
 		return;
 	}
 	if (credentials_first_token(token_name, &token, err, sizeof err) == 0) {
 		set(&present, token);
+		set(&in_file, token);
 	} else if (present == NULL) {
 		ctl_fail(CTL_FAILED, "%s", err);
+	} else {
+		note_unreadable(err);
 	}
+}
+
+static bool is_in_file(const char *token)
+{
+	return in_file != NULL && strcmp(in_file, token) == 0;
 }
 
 /* --- the start ------------------------------------------------------------------------- */
@@ -134,6 +182,7 @@ static char *path_in(const char *variable)
 
 static void open_both(void)
 {
+	reported = ctl_shared(sizeof *reported);
 	authority_name = path_in(CTL_CA);
 	token_name = path_in(CTL_TOKEN);
 	if (needs_copy(authority_name)) {
@@ -204,6 +253,10 @@ void url_token_accepted(const char *token)
 		set(&former, accepted);
 	}
 	set(&accepted, token);
+	if (is_in_file(token) && atomic_load(reported) != 0 &&
+		atomic_load(reported) != hash_of(token)) {
+		atomic_store(reported, 0); /* the file is mended */
+	}
 	(void)pthread_mutex_unlock(&mutex);
 }
 
@@ -221,6 +274,11 @@ bool url_token_refused(const char *token, bool is_unknown)
 		set(&present, former);
 	}
 	has_other = strcmp(present, token) != 0;
+	if (has_other && is_in_file(token)) {
+		report_once(token, FORMAT(PATH_MAX + 64, "the token in %s %s", token_name,
+					   is_unknown ? "is not valid"
+						      : "lacks a right that this command needs"));
+	}
 	(void)pthread_mutex_unlock(&mutex);
 	return has_other;
 }

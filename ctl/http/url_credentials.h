@@ -6,7 +6,8 @@
  *
  * A lease ends with the token that has renewed it last. So a new token must be in use before the
  * old one is refused, and a file is read again each second. While the nodes refuse the file's
- * token, the last accepted one stands in. Any thread may call these functions.
+ * token, the last accepted one stands in, as it does while the file cannot be read. The user is
+ * told of that once. Any thread may call these functions.
  */
 #ifndef COORDFS_CTL_HTTP_URL_CREDENTIALS_H
 #define COORDFS_CTL_HTTP_URL_CREDENTIALS_H
