@@ -1,6 +1,7 @@
 /*
  * api.c - passes each request to the handler that common/routes.def names for its path.
  */
+#include "include/coordfs/token_use.h"
 #include "api/debug.h"
 #include "api/internal.h"
 #include "api/leases/leases.h"
@@ -11,6 +12,17 @@
 static api_handler *const handlers[] = {
 #include "common/routes.def"
 };
+
+static void note_token(const struct api *a, const struct http_request *r)
+{
+	const struct core_token *t = api_token(a, r);
+	char addr[TOKEN_USE_HOST_MAX + 1];
+
+	if (t != NULL && bearer_is_of_cluster(t->id)) {
+		http_peer_addr(r, addr, sizeof addr);
+		core_token_used(a->o.core, t->id, addr);
+	}
+}
 
 /* httpd_events.request */
 static void on_request(void *ctx, struct http_request *r)
@@ -31,6 +43,8 @@ static void on_request(void *ctx, struct http_request *r)
 	}
 	if (route->role == ROLE_NONE) {
 		http_distrust(r);
+	} else {
+		note_token(a, r);
 	}
 	if (route_fields_of(http_path(r)) == NULL) {
 		answer(a, r, NULL);

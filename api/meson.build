@@ -23,6 +23,7 @@ api_sources = api_readers + files(
   'supervisors.c',
   'takeover.c',
   'token_check.c',
+  'token_losses.c',
   'tokens.c',
   'leases/lease_locks.c',
   'leases/lease_request.c',

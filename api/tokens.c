@@ -7,7 +7,11 @@
 
 #include "include/coordfs/lease.h"
 #include "include/coordfs/cluster_time.h"
+#include "include/coordfs/lease_report.h"
+#include "include/coordfs/token_use.h"
 #include "api/internal.h"
+#include "api/token_losses.h"
+#include "common/format.h"
 #include "daemon/net/client_token.h"
 #include "daemon/server/start.h"
 
@@ -29,6 +33,10 @@ struct token_request {
 	enum token_change change;
 	struct core_token token;
 	char text[CLIENT_TOKEN_CHARS + 1]; /* "": the request revokes */
+	struct core_token former; /* the newest of the name before a replacement; id 0: none */
+	bool leaves_leases;       /* it revokes a token whose leases belong to no token */
+	uint64_t *clients;        /* owned: those that were connected with that token */
+	size_t n_clients;
 };
 
 static void put_limits(struct json *j, const struct core_token *t)
@@ -81,6 +89,24 @@ static const struct core_token *next_in_cluster(
 	return after;
 }
 
+/* The name may have more tokens than `former`, which is gone if it had expired. */
+static void put_losses(struct json *j, const struct token_request *t, const struct core_token *made)
+{
+	CLEANUP(token_losses_fini) struct token_losses losses = {.successor = made};
+	const struct core_token *old = NULL;
+
+	if (t->former.id != 0) {
+		token_losses_add(&losses, &t->former);
+	}
+	while ((old = next_in_cluster(t->api, made->name, old)) != NULL && old != made) {
+		token_losses_add(&losses, old);
+	}
+	for (old = NULL; made->http && (old = next_in_file(t->api, made->name, old)) != NULL;) {
+		token_losses_add(&losses, old);
+	}
+	token_losses_json(&losses, j);
+}
+
 static void answer_done(const struct token_request *t)
 {
 	const struct core_token *made = NULL;
@@ -93,6 +119,12 @@ static void answer_done(const struct token_request *t)
 		} while (made != NULL && made->id != t->token.id);
 		json_string(&j, "token", t->text);
 		put_limits(&j, made != NULL ? made : &t->token); /* with what it has inherited */
+	}
+	if (made != NULL && t->change == TOKEN_REPLACE) {
+		put_losses(&j, t, made);
+	}
+	if (t->leaves_leases) {
+		core_report_left_leases(t->api->o.core, t->clients, t->n_clients, &j);
 	}
 	if (t->token.http) {
 		json_bool(&j, "http", true);
@@ -158,6 +190,7 @@ static void on_done(void *arg, enum status st)
 		due_clear(&t->api->dues, &t->timeout);
 		answer(t, st);
 	}
+	free(t->clients);
 	free(t);
 }
 
@@ -176,6 +209,7 @@ static enum status submit(struct core *core, struct token_request *t)
 	UNREACHABLE();
 }
 
+/* Takes `wanted->clients`. */
 static void propose(struct api *a, struct http_request *r, const struct token_request *wanted)
 {
 	struct token_request *t = xmemdup(wanted, sizeof *wanted);
@@ -189,6 +223,39 @@ static void propose(struct api *a, struct http_request *r, const struct token_re
 	}
 	http_wait(r, on_gone, t);
 	due_set(&a->dues, &t->timeout, a->o.timeo_ms, on_timeout);
+}
+
+/* Other unknown fields are ignored. But one of these shows that the caller means the sibling of the
+ * route, and would get more rights, or revoke more, than it asks for. Refuses the request if it
+ * returns false. */
+static bool fits_route(struct http_request *r, const struct fields *f)
+{
+	static const struct {
+		const char *path, *field;
+		enum field_kind fits; /* the value that says what the route does anyway */
+		const char *sibling;
+	} foreign[] = {
+		{"/token/create", "role", FIELD_NULL, "/token/create/http"},
+		{"/token/create", "http", FIELD_FALSE, "/token/create/http"},
+		{"/token/create", "client", FIELD_TRUE, "/token/create/http"},
+		{"/token/create/http", "http", FIELD_TRUE, "/token/create"},
+		{"/token/create/http", "client", FIELD_FALSE, "/token/create"},
+		{"/token/revoke", "old", FIELD_FALSE, "/token/revoke/old"},
+		{"/token/revoke/old", "old", FIELD_TRUE, "/token/revoke"},
+	};
+
+	for (size_t i = 0; i < ARRAY_SIZE(foreign); i++) {
+		const struct field *given = fields_get(f, foreign[i].field);
+
+		if (given != NULL && given->kind != foreign[i].fits &&
+			strcmp(foreign[i].path, http_path(r)) == 0) {
+			api_refuse_field(r, "unknown_field", foreign[i].field,
+				FORMAT(128, "%s has no field '%s': send the request to %s",
+					foreign[i].path, foreign[i].field, foreign[i].sibling));
+			return false;
+		}
+	}
+	return true;
 }
 
 /* Refuses the request if it returns false. */
@@ -291,13 +358,17 @@ static bool read_token(
 static void create(struct api *a, struct http_request *r, const struct fields *f, bool http)
 {
 	struct token_request t = {.token.http = http};
+	const struct core_token *former = NULL;
 	struct {
 		uint8_t secret[CLIENT_TOKEN_RANDOM_BYTES];
 		uint32_t name;
 	} random;
 
-	if (!api_is_operator(a, r) || !read_token(a, r, f, &t)) {
+	if (!api_is_operator(a, r) || !fits_route(r, f) || !read_token(a, r, f, &t)) {
 		return;
+	}
+	while ((former = next_in_cluster(a, t.token.name, former)) != NULL) {
+		t.former = *former;
 	}
 	if (start_draw(&random, sizeof random) < 0) {
 		api_refuse(r, MHD_HTTP_SERVICE_UNAVAILABLE, "no_random",
@@ -325,15 +396,44 @@ void api_token_create_http(struct api *a, struct http_request *r, const struct f
 	create(a, r, f, true);
 }
 
+/* core_token_client_fn */
+static void collect_client(
+	void *request, const struct core_token *token, uint64_t client, const char *host)
+{
+	struct token_request *t = request;
+
+	if (strcmp(token->name, t->token.name) == 0) {
+		t->clients = xrealloc(t->clients, (t->n_clients + 1) * sizeof *t->clients);
+		t->clients[t->n_clients++] = client;
+	}
+}
+
+/* After the revocation, nobody knows any more which clients had the token. */
+static void prepare_for_left_leases(struct api *a, struct token_request *t)
+{
+	const struct core_token *token = NULL;
+
+	while ((token = next_in_cluster(a, t->token.name, token)) != NULL) {
+		t->leaves_leases |= token->was_unlimited || !rights_are_limited(&token->rights);
+	}
+	if (t->leaves_leases) {
+		core_token_clients(a->o.core, collect_client, t);
+	}
+}
+
 static void revoke_name(
 	struct api *a, struct http_request *r, const struct fields *f, enum token_change change)
 {
 	struct token_request t = {.change = change};
 
-	if (api_is_operator(a, r) && read_name(r, fields_get(f, "name"), &t.token)) {
+	if (api_is_operator(a, r) && fits_route(r, f) &&
+		read_name(r, fields_get(f, "name"), &t.token)) {
 		const struct core_token *known = next_in_cluster(a, t.token.name, NULL);
 
 		t.token.http = known != NULL && known->http;
+		if (change == TOKEN_REVOKE && !t.token.http) {
+			prepare_for_left_leases(a, &t);
+		}
 		propose(a, r, &t);
 	}
 }
@@ -349,32 +449,66 @@ void api_token_revoke_old(struct api *a, struct http_request *r, const struct fi
 }
 
 /* The clients and leases of one token. */
-struct token_use {
+struct token_holders {
 	uint64_t id;
 	size_t clients;
+	struct wire_buf hosts; /* of the clients; each ends with a NUL */
 	size_t leases;
 	UT_hash_handle hh;
 };
 
-static void count_client(void *table, uint64_t id)
+/* core_token_client_fn */
+static void count_client(void *table, const struct core_token *t, uint64_t client, const char *host)
 {
-	struct token_use **uses = table;
+	struct token_holders **holders = table;
+	struct token_holders *of = TABLE_GET(*holders, id, t->id);
 
-	TABLE_GET(*uses, id, id)->clients++;
+	of->clients++;
+	wire_buf_append(&of->hosts, host, strlen(host) + 1);
 }
 
 static void count_lease(void *table, uint64_t id)
 {
-	struct token_use **uses = table;
+	struct token_holders **holders = table;
 
-	TABLE_GET(*uses, id, id)->leases++;
+	TABLE_GET(*holders, id, id)->leases++;
+}
+
+/* `of` NULL: there are none. */
+static void put_clients(struct json *j, const struct token_holders *of)
+{
+	json_u64(j, "clients", of != NULL ? of->clients : 0);
+	json_open(j, "hosts", '[');
+	for (size_t at = 0; of != NULL && at < of->hosts.len;) {
+		const char *host = (const char *)of->hosts.data + at;
+
+		json_string(j, NULL, host);
+		at += strlen(host) + 1;
+	}
+	json_close(j, ']');
+}
+
+static void put_uses(struct api *a, struct json *j, uint64_t token)
+{
+	const struct token_use *uses;
+	const size_t n = core_token_uses(a->o.core, token, &uses);
+
+	json_open(j, "used_by", '[');
+	for (size_t i = 0; i < n; i++) {
+		json_open(j, NULL, '{');
+		json_string(j, "host", uses[i].host);
+		json_u64(j, "at", uses[i].unix_ms);
+		json_close(j, '}');
+	}
+	json_close(j, ']');
 }
 
 static void put_token(
-	struct api *a, struct json *j, const struct core_token *t, struct token_use *uses)
+	struct api *a, struct json *j, const struct core_token *t, struct token_holders *holders)
 {
 	const uint64_t scope = token_scope(t);
-	const struct token_use *own = TABLE_FIND(uses, t->id), *of_scope = TABLE_FIND(uses, scope);
+	const struct token_holders *own = TABLE_FIND(holders, t->id),
+				   *of_scope = TABLE_FIND(holders, scope);
 	const struct core_time now = core_time(a->o.core);
 
 	json_open(j, NULL, '{');
@@ -382,8 +516,9 @@ static void put_token(
 	json_u64(j, "created", t->created_unix_ms);
 	put_limits(j, t);
 	if (!t->http) {
-		json_u64(j, "clients", own != NULL ? own->clients : 0);
+		put_clients(j, own);
 	}
+	put_uses(a, j, t->id);
 	json_u64(j, "leases", of_scope != NULL ? of_scope->leases : 0);
 	json_bool(j, "expired",
 		now.known && t->expires_unix_ms != 0 && now.unix_ms >= t->expires_unix_ms);
@@ -394,14 +529,14 @@ static void put_token(
 }
 
 /* Each kind has its own list: released programs take all of "tokens" for client tokens. */
-static void put_tokens(struct api *a, struct json *j, bool http, struct token_use *uses)
+static void put_tokens(struct api *a, struct json *j, bool http, struct token_holders *holders)
 {
 	const struct core_token *t = NULL;
 
 	json_open(j, http ? "http_tokens" : "tokens", '[');
 	while ((t = core_token_after(a->o.core, t)) != NULL) {
 		if (t->http == http) {
-			put_token(a, j, t, uses);
+			put_token(a, j, t, holders);
 		}
 	}
 	json_close(j, ']');
@@ -409,14 +544,18 @@ static void put_tokens(struct api *a, struct json *j, bool http, struct token_us
 
 static void answer_list(struct api *a, struct http_request *r, const struct fields *f)
 {
-	struct token_use *uses = NULL;
+	struct token_holders *holders = NULL;
 	struct json j = api_begin();
 
-	core_token_clients(a->o.core, count_client, &uses);
-	core_leases_tokens(a->o.core, count_lease, &uses);
-	put_tokens(a, &j, false, uses);
-	put_tokens(a, &j, true, uses);
-	TABLE_FREE(uses);
+	core_token_clients(a->o.core, count_client, &holders);
+	core_leases_tokens(a->o.core, count_lease, &holders);
+	put_tokens(a, &j, false, holders);
+	put_tokens(a, &j, true, holders);
+	json_u64(&j, "now", core_time(a->o.core).unix_ms);
+	for (struct token_holders *of = holders; of != NULL; of = of->hh.next) {
+		wire_buf_fini(&of->hosts);
+	}
+	TABLE_FREE(holders);
 	api_answer(r, &j);
 }
 

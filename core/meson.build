@@ -105,6 +105,7 @@ core_sources = files(
   'node/stall.c',
   'node/takeover.c',
   'node/timekeeper.c',
+  'node/token_uses.c',
   'node/view.c',
   'queues/ack.c',
   'queues/batch.c',

@@ -711,6 +711,7 @@ static bool body_valid(const Wire__Frame *w)
 	case WIRE__FRAME__BODY_FEED:
 	case WIRE__FRAME__BODY_FETCHED:
 	case WIRE__FRAME__BODY_SETTINGS:
+	case WIRE__FRAME__BODY_TOKEN_USES:
 	case WIRE__FRAME__BODY_CHUNK_OFFER:
 	case WIRE__FRAME__BODY_SNAPSHOT_PART:
 		return true; /* their bytes are checked where they are read */

@@ -92,7 +92,7 @@ static const struct example {
 		"coordctl join --address n2 n1:7101 \"$token\""},
 	{"token", "let any number of workers join as clients",
 		"coordctl token --client --name farm"},
-	{"token list", "see what each token allows, and when it expires", "coordctl token list"},
+	{"token list", "see what each token allows, and when it was last used", "coordctl token list"},
 	{"token revoke", "end a token that has leaked", "coordctl token revoke farm"},
 	{"leave", "retire the server on which you run this", "coordctl leave"},
 	{"ca", "save the certificate for a proxy or for Prometheus", "coordctl ca >ca.pem"},

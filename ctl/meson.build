@@ -15,6 +15,7 @@ ctl_sources = files(
   'cluster/progress.c',
   'cluster/report.c',
   'cluster/token.c',
+  'cluster/token_users.c',
   'cron/check.c',
   'cron/child.c',
   'cron/command.c',

@@ -22,6 +22,7 @@ REASONS = {
     "made from applied commands: the simulator compares a client's state with the servers'": """
         FeedBatch FeedRecord FeedResult FeedQueueEvent""",
     "measured by its sender, with no fact of a caller: health_test.c": "Health Condition Progress Settings Setting",
+    "a server fills it from the requests that it has accepted: token_uses_test.c": "TokenUses TokenUse",
     "a handshake, which its receiver checks and does not pass on": "ClientHello channel.Hello channel.Welcome",
 }
 

@@ -148,6 +148,7 @@ struct node {
 	struct settings *settings;
 	struct progress *progress;
 	struct past *past;
+	struct used_token *used_tokens;
 	struct node_own *own;
 };
 

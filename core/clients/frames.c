@@ -174,6 +174,7 @@ static bool is_allowed(struct check *c, const Wire__Frame *f)
 	case WIRE__FRAME__BODY_CLOCK_PROBE:
 	case WIRE__FRAME__BODY_CLOCK_ANSWER:
 	case WIRE__FRAME__BODY_SETTINGS:
+	case WIRE__FRAME__BODY_TOKEN_USES:
 	case WIRE__FRAME__BODY_QUEUE_GIVE:
 	case WIRE__FRAME__BODY_QUEUE_ASK:
 	case WIRE__FRAME__BODY_QUEUE_RECEIPT:

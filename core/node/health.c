@@ -13,6 +13,7 @@
 #include "core/base/settings.h"
 #include "core/clients/clients.h"
 #include "core/node/internal.h"
+#include "core/node/token_uses.h"
 #include "core/reports/conditions.h"
 #include "core/reports/hangs.h"
 #include "core/reports/progress.h"
@@ -42,6 +43,7 @@ void health_tick(struct node *n)
 	settings_compare(n);
 	hangs_check(n);
 	progress_measure(n);
+	token_uses_tick(n);
 	w.node = n->o.raft.id;
 	w.conditions = list;
 	w.n_conditions = conditions_to_wire(n, conditions);

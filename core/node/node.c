@@ -17,6 +17,7 @@
 #include "core/leases/cluster_leases.h"
 #include "core/locks/locks.h"
 #include "core/node/internal.h"
+#include "core/node/token_uses.h"
 #include "core/node/option_rows.h"
 #include "core/queues/queues.h"
 #include "core/reports/conditions.h"
@@ -256,6 +257,9 @@ static void receive(struct node *n, uint64_t from, const Wire__Frame *f)
 	case WIRE__FRAME__BODY_SETTINGS:
 		settings_frame(n, from, f->settings);
 		break;
+	case WIRE__FRAME__BODY_TOKEN_USES:
+		token_uses_frame(n, f->token_uses);
+		break;
 	case WIRE__FRAME__BODY_HEALTH:
 		health_frame(n, from, f->health);
 		break;
@@ -482,6 +486,7 @@ void node_free(struct node *n)
 	reach_fini(n);
 	conditions_fini(n);
 	settings_fini(n);
+	token_uses_fini(n);
 	progress_fini(n);
 	past_fini(n);
 	ring_fini(&n->ring);
@@ -655,6 +660,7 @@ void node_peer_up(struct node *n, uint64_t id)
 	queues_peer_up(n, id);
 	routes_peer_up(n, id);
 	health_peer_up(n, id);
+	token_uses_peer_up(n, id);
 	if (id == raft_leader(n->raft)) {
 		node_leader_reached(n);
 	}

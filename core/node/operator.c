@@ -70,7 +70,7 @@ uint64_t core_tokens_version(struct core *c)
 	return state_tokens_version(node_of_core(c)->state);
 }
 
-void core_token_clients(struct core *c, void (*fn)(void *arg, uint64_t id), void *arg)
+void core_token_clients(struct core *c, core_token_client_fn *fn, void *arg)
 {
 	const struct node *n = node_of_core(c);
 
@@ -78,7 +78,7 @@ void core_token_clients(struct core *c, void (*fn)(void *arg, uint64_t id), void
 		const struct core_token *t = routes_token(n, s->node);
 
 		if (t != NULL) {
-			fn(arg, t->id);
+			fn(arg, t, s->node, s->host);
 		}
 	}
 }

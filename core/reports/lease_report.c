@@ -2,7 +2,8 @@
  * lease_report.c - lists the leases of the cluster, with their locks, jobs and ephemeral values.
  *
  * Any caller may read the report, so it names a lease by its serial. It leaves out the lease's id,
- * with which a caller that shares the owner's token could renew or end the lease.
+ * with which a caller that shares the owner's token could renew or end the lease. Only the operator
+ * who revokes a token gets the ids of the leases that it leaves.
  */
 #include "include/coordfs/lease_report.h"
 
@@ -28,6 +29,35 @@ struct row {
 	const struct value *values[NAMED_MAX];
 	size_t n_values;
 };
+
+/* The clients that were connected with a revoked token. */
+struct cut_off {
+	const uint64_t *clients; /* sorted */
+	size_t n;
+};
+
+static int compare_client(const void *a, const void *b)
+{
+	const uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+
+	return (x > y) - (x < y);
+}
+
+static bool is_cut_off(const struct cut_off *of, uint64_t client)
+{
+	return of->n > 0 &&
+	       bsearch(&client, of->clients, of->n, sizeof client, compare_client) != NULL;
+}
+
+/* The log does not say under which token a lease of scope 0 was made. */
+static bool may_be_left(
+	const struct node *n, const struct cut_off *of, const struct cluster_lease *l)
+{
+	const uint64_t node = l->session.node;
+	const bool is_client = node > UINT32_MAX; /* larger than any --id */
+
+	return l->scope == 0 && is_client && (is_cut_off(of, node) || n->token_of(n, node) == NULL);
+}
 
 static int compare_serial(const void *serial, const void *row)
 {
@@ -139,7 +169,7 @@ static void add_time_left(struct node *n, struct json *j, const struct cluster_l
 	json_bool(j, "left_exact", exact);
 }
 
-static void add_row(struct node *n, struct json *j, const struct row *row)
+static void add_row(struct node *n, struct json *j, const struct row *row, const struct cut_off *of)
 {
 	const struct cluster_lease *l = row->lease;
 
@@ -150,6 +180,10 @@ static void add_row(struct node *n, struct json *j, const struct row *row)
 	if (l->session.host[0] != '\0') {
 		json_bytes(j, "host", l->session.host, strlen(l->session.host));
 	}
+	if (of != NULL) {
+		json_bytes(j, "lease_id", l->id, strlen(l->id));
+		json_bool(j, "client_gone", !is_cut_off(of, l->session.node));
+	}
 	json_u64(j, "ttl_ms", l->ttl_ms);
 	add_time_left(n, j, l);
 	add_locks(j, l);
@@ -158,25 +192,29 @@ static void add_row(struct node *n, struct json *j, const struct row *row)
 	json_close(j, '}');
 }
 
-/* Owners take turns. The leases are sorted by serial. */
-static void choose_leases(const struct state *s, struct turns *chosen)
+/* Owners take turns. The leases are sorted by serial. Returns how many there are to choose from. */
+static size_t choose_leases(const struct node *n, const struct cut_off *of, struct turns *chosen)
 {
-	const struct cluster_lease *l = state_leases(s);
+	const struct cluster_lease *l = state_leases(n->state);
+	size_t count = 0;
 
-	for (size_t i = 0; i < EXAMINED_MAX && l != NULL; i++, l = l->next) {
-		turns_add(chosen, l, (struct core_name){l->owner, strlen(l->owner)}, l->session.id);
+	for (; l != NULL && (of != NULL || count < EXAMINED_MAX); l = l->next) {
+		if ((of == NULL || may_be_left(n, of, l)) && count++ < EXAMINED_MAX) {
+			turns_add(chosen, l, (struct core_name){l->owner, strlen(l->owner)},
+				l->session.id);
+		}
 	}
 	turns_choose(chosen, ROWS_MAX);
+	return of != NULL ? count : state_n_leases(n->state);
 }
 
-char *core_report_leases(struct core *c)
+/* `of` NULL: all leases. */
+static void add_leases(struct node *n, struct json *j, const struct cut_off *of)
 {
-	struct node *n = node_of_core(c);
 	CLEANUP(turns_fini) struct turns chosen = {0};
-	struct json j = {0};
 	struct row *rows;
 
-	choose_leases(n->state, &chosen);
+	json_u64(j, "total", choose_leases(n, of, &chosen));
 	rows = xcalloc(chosen.n + 1, sizeof *rows); /* bsearch(3) takes no NULL */
 	for (size_t i = 0; i < chosen.n; i++) {
 		rows[i].lease = chosen.at[i].object;
@@ -184,15 +222,29 @@ char *core_report_leases(struct core *c)
 	collect_jobs(n->state, rows, chosen.n);
 	collect_values(n->state, rows, chosen.n);
 
-	json_open(&j, NULL, '{');
-	json_u64(&j, "total", state_n_leases(n->state));
-	json_open(&j, "leases", '[');
+	json_open(j, "leases", '[');
 	for (size_t i = 0; i < chosen.n; i++) {
-		add_row(n, &j, &rows[i]);
+		add_row(n, j, &rows[i], of);
 	}
-	json_close(&j, ']');
+	json_close(j, ']');
+	free(rows);
+}
+
+char *core_report_leases(struct core *c)
+{
+	struct json j = {0};
+
+	json_open(&j, NULL, '{');
+	add_leases(node_of_core(c), &j, NULL);
 	json_close(&j, '}');
 	wire_buf_append(&j.text, "\n", sizeof "\n");
-	free(rows);
 	return (char *)j.text.data;
+}
+
+void core_report_left_leases(struct core *c, uint64_t *clients, size_t n_clients, struct json *j)
+{
+	if (n_clients > 0) {
+		qsort(clients, n_clients, sizeof *clients, compare_client);
+	}
+	add_leases(node_of_core(c), j, &(struct cut_off){clients, n_clients});
 }

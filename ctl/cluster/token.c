@@ -5,8 +5,10 @@
 
 #include <stdio.h>
 
+#include "common/format.h"
 #include "common/roles.h"
 #include "core/wire.h"
+#include "ctl/cluster/token_users.h"
 #include "ctl/table.h"
 
 /* The addresses of the voters, with commas between them. A client learns of the others itself. */
@@ -109,6 +111,50 @@ static struct old_tokens find_old_tokens(struct client *c, const char *name, boo
 	return old;
 }
 
+static void each_right(const cJSON *token, void (*fn)(void *arg, const char *text), void *arg)
+{
+	const cJSON *allow = cJSON_GetObjectItemCaseSensitive(token, "allow"), *rule;
+
+	if (cJSON_HasObjectItem(token, "role")) {
+		fn(arg, FORMAT(64, "role=%s", ctl_text(token, "role")));
+	} else if (allow == NULL) {
+		fn(arg, "all");
+	}
+	cJSON_ArrayForEach(rule, allow)
+	{
+		fn(arg, cJSON_IsString(rule) ? rule->valuestring : "");
+	}
+	if (ctl_number(token, "max_ttl") != 0) {
+		fn(arg, FORMAT(64, "max-ttl=%gs", ctl_number(token, "max_ttl")));
+	}
+	if (ctl_number(token, "quota") != 0) {
+		fn(arg, FORMAT(64, "quota=%.0f", ctl_number(token, "quota")));
+	}
+}
+
+static void print_right(void *file, const char *text)
+{
+	CLEANUP(freep) char *shown = table_name(text);
+
+	(void)fprintf(file, " %s", shown);
+}
+
+static void tell_rights(const cJSON *made)
+{
+	const cJSON *loss;
+
+	(void)fputs("coordctl: the rights of the new token:", stderr);
+	each_right(made, print_right, stderr);
+	(void)fputc('\n', stderr);
+	cJSON_ArrayForEach(loss, cJSON_GetObjectItemCaseSensitive(made, "lost"))
+	{
+		CLEANUP(freep)
+		char *shown = table_text(cJSON_IsString(loss) ? loss->valuestring : "", true);
+
+		(void)fprintf(stderr, "coordctl: warning: the new token has lost %s\n", shown);
+	}
+}
+
 static void advise_to_revoke(const cJSON *made)
 {
 	(void)fputs("coordctl: the old token is still valid. When all its users have the new one, ",
@@ -144,6 +190,9 @@ void token_create(const struct ctl *ctl, struct client *c, const char *name, con
 		(void)cJSON_AddNumberToObject(body, "ttl", (double)*ttl_ms / 1000);
 	}
 	a = client_must(c, ctl->http ? "/token/create/http" : "/token/create", body);
+	if (ctl->replaces && !ctl->json) {
+		tell_rights(a.json);
+	}
 	if (old.newest_expires && ttl_ms == NULL && !ctl->json) {
 		(void)fputs("coordctl: warning: unlike the old token, the new one never expires. "
 			    "If it should, repeat the command with --ttl\n",
@@ -168,37 +217,14 @@ void token_create(const struct ctl *ctl, struct client *c, const char *name, con
 }
 
 /* Each further right has a row of its own. */
-static void add_right(struct table *t, const char *text)
+static void add_right(void *table, const char *text)
 {
+	struct table *t = table;
+
 	while (t->n % t->columns != t->columns - 1) {
 		table_add(t, "%s", "");
 	}
 	table_add_text(t, text);
-}
-
-static void add_rights(struct table *t, const cJSON *token)
-{
-	const cJSON *allow = cJSON_GetObjectItemCaseSensitive(token, "allow"), *rule;
-	char text[64];
-
-	if (cJSON_HasObjectItem(token, "role")) {
-		(void)snprintf(text, sizeof text, "role=%s", ctl_text(token, "role"));
-		add_right(t, text);
-	} else if (allow == NULL) {
-		add_right(t, "all");
-	}
-	cJSON_ArrayForEach(rule, allow)
-	{
-		add_right(t, cJSON_IsString(rule) ? rule->valuestring : "");
-	}
-	if (ctl_number(token, "max_ttl") != 0) {
-		(void)snprintf(text, sizeof text, "max-ttl=%gs", ctl_number(token, "max_ttl"));
-		add_right(t, text);
-	}
-	if (ctl_number(token, "quota") != 0) {
-		(void)snprintf(text, sizeof text, "quota=%.0f", ctl_number(token, "quota"));
-		add_right(t, text);
-	}
 }
 
 static void add_tokens(struct table *t, const cJSON *tokens)
@@ -211,8 +237,8 @@ static void add_tokens(struct table *t, const cJSON *tokens)
 		const double expires = ctl_number(token, "expires");
 
 		table_add_text(t, ctl_text(token, "name"));
-		table_add(t, "%s%s", table_time(ctl_number(token, "created"), time),
-			ctl_is(token, "old") ? " (old)" : "");
+		token_add_created(t, token);
+		token_add_last_use(t, token);
 		table_add(t, "%s%s", expires == 0 ? "never" : table_time(expires, time),
 			ctl_is(token, "expired") ? " (expired)" : "");
 		if (cJSON_HasObjectItem(token, "role")) {
@@ -220,22 +246,24 @@ static void add_tokens(struct table *t, const cJSON *tokens)
 		} else {
 			table_add(t, "%.0f", ctl_number(token, "clients"));
 		}
-		add_rights(t, token);
+		each_right(token, add_right, t);
 	}
 }
 
 static void print_tokens(const cJSON *list)
 {
-	struct table t = {.columns = 5};
+	struct table t = {.columns = 6};
 
 	table_add(&t, "NAME");
 	table_add(&t, "CREATED");
+	table_add(&t, "USED");
 	table_add(&t, "EXPIRES");
 	table_add(&t, "CLIENTS");
 	table_add(&t, "RIGHTS");
 	add_tokens(&t, cJSON_GetObjectItemCaseSensitive(list, "tokens"));
 	add_tokens(&t, cJSON_GetObjectItemCaseSensitive(list, "http_tokens"));
 	table_print(&t);
+	token_print_clients(list);
 }
 
 int ctl_token_list(const struct ctl *ctl)
@@ -255,9 +283,16 @@ int ctl_token_revoke(const struct ctl *ctl)
 {
 	CLEANUP(client_freep) struct client *c = client_new(ctl->socket);
 	const char *name = ctl->operands[0];
-	CLEANUP(answer_fini) struct answer a = ask_to_revoke(c, name, ctl->only_old);
-	const bool in_file = ctl_is(a.json, "in_file");
+	CLEANUP(answer_fini) struct answer before = {0};
+	CLEANUP(answer_fini) struct answer a = {0};
+	bool in_file;
 
+	if (ctl->only_old && !ctl->json) {
+		before = client_must(c, "/token/list", NULL);
+	}
+	a = ask_to_revoke(c, name, ctl->only_old);
+	in_file = ctl_is(a.json, "in_file");
+	token_warn_of_old_users(before.json, name);
 	if (ctl->json) {
 		(void)fputs(a.text, stdout);
 	} else if (in_file) {
@@ -271,6 +306,7 @@ int ctl_token_revoke(const struct ctl *ctl)
 		(void)printf("The token %s is revoked. Its %s, and lose their locks and jobs.\n",
 			name,
 			ctl_is(a.json, "http") ? "programs are refused" : "clients are cut off");
+		token_print_left_leases(ctl, a.json);
 	}
 	return in_file ? CTL_NO : CTL_OK;
 }

@@ -116,8 +116,12 @@ const struct core_token *core_token_find(struct core *c, uint64_t id);
 const struct core_token *core_token_after(struct core *c, const struct core_token *t);
 /* A number that changes with the tokens of the cluster. */
 uint64_t core_tokens_version(struct core *c);
+
+typedef void core_token_client_fn(
+	void *arg, const struct core_token *t, uint64_t client, const char *host);
+
 /* Call `fn` for each client that has a session, with the token by which it is connected. */
-void core_token_clients(struct core *c, void (*fn)(void *arg, uint64_t id), void *arg);
+void core_token_clients(struct core *c, core_token_client_fn *fn, void *arg);
 
 typedef void core_token_fn(void *arg, enum status st);
 

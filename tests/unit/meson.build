@@ -112,6 +112,7 @@ unit_tests = [
   ['node/client_gone', 'core', [], node_world],
   ['node/client_overload', 'core', [], node_world],
   ['node/client_rights', 'core', [], node_world],
+  ['node/token_uses', 'core', [], node_world],
   ['node/client_values', 'core', [], node_world],
   ['node/queue_view', 'core', [], node_world],
   ['node/queue_wire', 'core'],

@@ -94,6 +94,127 @@ a_replacement_warns_if_it_drops_the_expiry() {
 	done
 }
 
+whatever_begins_like_a_token_and_is_not_valid_gets_401() {
+	local token client header
+
+	token=$(ctl token --http)
+	client=$(ctl --json token --client | jq -r .token)
+	for header in "Bearer "{"${token%?}","${token}x",cfh_,"\"$token\"","$client"} "$token" "Token $token"; do
+		answers 401 '.error == "unauthorized"' api 1 /nodes -H "Authorization: $header"
+	done
+	gets 200 1 "a token of some proxy" /nodes
+}
+
+the_port_of_a_client_refuses_tokens_of_the_cluster() {
+	(umask 077 && ctl --json token --client | jq -r .token >"$work/client-token")
+	"$COORDFS_COORDD" --dir "$cluster/nodeclient" --connect "127.0.0.1:$port" --client-token "$work/client-token" \
+		--http "127.0.0.1:$((port + 19))" &
+	process[client]=$!
+	wait_until 20 settles_on 200 4 none /healthz
+	gets 200 4 none /version
+	gets 401 4 "$(ctl token --http)" /version
+	grep 'ask a server' "$work/answer"
+	kill "${process[client]}"
+	wait "${process[client]}"
+}
+
+a_route_refuses_the_fields_of_its_sibling() {
+	local path field value
+
+	ctl token --http --name kept
+	ctl token --http --name kept --replace
+	ctl --json token list | jq -c '[.[] | arrays[] | [.name, .created]]' >"$work/before"
+	while read -r path field value; do
+		answers 400 ".error == \"unknown_field\" and .field == \"$field\"" post 1 "$path" "{\"name\":\"kept\",\"$field\":$value}"
+	done <<-'EOF'
+		/token/create role "read"
+		/token/create http true
+		/token/create client false
+		/token/create/http http false
+		/token/create/http client true
+		/token/revoke old true
+		/token/revoke old "yes"
+		/token/revoke/old old false
+	EOF
+	ctl --json token list | jq -c '[.[] | arrays[] | [.name, .created]]' | cmp - "$work/before"
+	answers 200 .name post 1 /token/revoke/old '{"name":"kept","old":true}'
+	answers 200 .name post 1 /token/revoke '{"name":"kept","old":false}'
+}
+
+a_replacement_says_which_rights_it_has_and_which_it_has_lost() {
+	local first second has lost
+
+	while IFS='|' read -r first second has lost; do
+		# shellcheck disable=SC2086 # several options
+		ctl token $first --name changed && ctl token ${first%% *} $second --name changed --replace >"$work/said" 2>&1
+		expect_equal "$has" "$(sed -n 's/.*the rights of the new token: //p' "$work/said")" "the rights after $second"
+		expect_equal "$lost" "$(sed -n 's/.*the new token has lost //p' "$work/said" | paste -s -d ,)" "the losses by $second"
+		tail -n 1 "$work/said" | grep -E '^(cfh_|coordctl join )'
+		ctl token revoke changed
+	done <<-'EOF'
+		--http --allow take:queues/a --allow read:cache/a|--allow push:queues/b|role=work push:queues/b|take:queues/a,read:cache/a
+		--http --allow take:queues/ab|--allow write:queues/a|role=work write:queues/a|
+		--http --role admin|--role read|role=read|role=admin
+		--http --role admin --max-ttl 1m|--max-ttl 10s|role=admin max-ttl=10s|a ttl above 10s
+		--http --role admin|--quota 1k|role=admin quota=1024|the management of the cluster,room above 1024 bytes
+		--client|--allow lock:locks/a|lock:locks/a|all that its rules do not allow
+		--client --quota 1k||all quota=1024|
+	EOF
+	ctl token --http --name changed --allow take:queues/a
+	ctl token --http --name changed --replace --allow take:queues/b
+	ctl --json token --http --name changed --replace | jq -e '.lost == ["take:queues/a"]' # the first is still valid
+}
+
+lists_both_users() { ctl token list | xargs | grep -E ' used .*\(old\) .* by 127.0.0.7 .* used [^(]* by 127.0.0.8 '; }
+
+any_server_says_who_has_used_the_old_token() {
+	local old new
+
+	old=$(ctl token --http --name used)
+	new=$(ctl token --http --name used --replace)
+	ctl token list | grep -E '^used .*\(old\) +- +never'
+	answers 200 .nodes api 2 /nodes --interface 127.0.0.7 -H "Authorization: Bearer $old"
+	answers 200 .nodes api 3 /nodes --interface 127.0.0.8 -H "Authorization: Bearer $new"
+	wait_until 10 lists_both_users
+	ctl restart
+	wait_until 10 lists_both_users
+	expect_equal "Only the newest token of used is valid now." "$(ctl token revoke --old used 2>"$work/said")" "the output"
+	expect_equal 127.0.0.7 "$(sed -n 's/^  \(.*\), until .*/\1/p' "$work/said")" "the users"
+	ctl token revoke --old used 2>"$work/said"
+	expect_failure grep lately "$work/said"
+}
+
+has_warned() { [ "$(matching_lines -c 'the former token stays in use' "$work/said")" = "$1" ]; } # TIMES
+
+has_used() { ctl --json token list | jq -e '[.http_tokens[] | select(.name == "runner")][-1].used_by != []'; }
+
+hand_out() { (umask 077 && cat >"$work/next" && mv "$work/next" "$work/runner"); }
+
+a_running_coordctl_says_once_that_its_token_file_is_of_no_use() {
+	local token
+
+	ctl token --http --name runner | hand_out
+	"$BUILD/coordctl" --url "$(url 1)" --token-file "$work/runner" lock run --ttl 1h runs -- sh -c 'echo begun; exec sleep 600' \
+		>"$work/output" 2>"$work/said" &
+	process[runner]=$!
+	wait_until 10 grep begun "$work/output"
+	token=$(ctl token --http --name runner --replace)
+	hand_out <<<"${token%?}"
+	wait_until 20 has_warned 1
+	grep "the token in $work/runner is not valid" "$work/said"
+	rm "$work/runner"
+	wait_until 20 has_warned 2
+	ctl token --http --name runner --replace --role read | hand_out
+	wait_until 20 has_warned 3
+	grep 'lacks a right' "$work/said"
+	ctl token --http --name runner --replace --role work | hand_out
+	wait_until 20 has_used
+	has_warned 3
+	expect_status 1 flock -n "$(lock 1 runs)" true
+	kill "${process[runner]}"
+	expect_status 143 wait "${process[runner]}"
+}
+
 has_expired() { ctl --json token list | jq -e --arg name "$1" 'any(.http_tokens[]; .name == $name and .expired)'; } # NAME
 
 expired_tokens_displace_no_valid_one_and_can_be_replaced_in_turn() {
@@ -236,6 +357,24 @@ without_a_majority_a_known_token_gets_the_status_and_the_metrics() {
 	stop_alone
 }
 
+the_port_of_the_guide_takes_both_families() {
+	local options token host
+
+	unshare -n ip address add 2001:db8::1 dev lo || skip "no IPv6"
+	read -r -a options < <(sed -n 's/^COORDD_OPTIONS=//p' "$SOURCE/docs/guide/access.md")
+	unshare -n sh -c 'ip link set lo up && exec "$@"' - \
+		"$COORDFS_COORDD" --dir "$cluster/node9" --secret-file "$cluster/secret" --id 1 --peers '1=[::1]:7101' "${options[@]}" &
+	process[alone]=$!
+	wait_until 20 ctl_on 9 token --http --name first
+	token=$(ctl_on 9 token --http --name both)
+	for host in '[::1]' 127.0.0.1; do
+		nsenter -n -t "${process[alone]}" curl -sSf -g --noproxy '*' -m $((30 * SLOW)) --oauth2-bearer "$token" "http://$host:8081/version"
+	done
+	ctl_on 9 --json token list | jq -e '[.http_tokens[].used_by[].host] | sort == ["127.0.0.1", "::1"]'
+	kill "${process[alone]}"
+	wait "${process[alone]}"
+}
+
 a_restore_lists_the_tokens_that_are_valid_again() {
 	ctl restore "$work/backup" --dir "$work/restored" --listen "127.0.0.1:$((port + 8))" 2>"$work/said"
 	grep 'the HTTP token revoked is valid again' "$work/said"
@@ -248,6 +387,12 @@ run_cases \
 	a_token_opens_nothing_to_other_callers \
 	the_list_and_the_status_have_both_kinds \
 	a_replacement_warns_if_it_drops_the_expiry \
+	whatever_begins_like_a_token_and_is_not_valid_gets_401 \
+	the_port_of_a_client_refuses_tokens_of_the_cluster \
+	a_route_refuses_the_fields_of_its_sibling \
+	a_replacement_says_which_rights_it_has_and_which_it_has_lost \
+	any_server_says_who_has_used_the_old_token \
+	a_running_coordctl_says_once_that_its_token_file_is_of_no_use \
 	expired_tokens_displace_no_valid_one_and_can_be_replaced_in_turn \
 	a_job_does_not_fail_because_its_token_expires \
 	a_narrower_token_renews_all_until_the_old_one_is_revoked \
@@ -255,4 +400,5 @@ run_cases \
 	with_the_option_the_port_takes_only_tokens \
 	a_server_that_was_down_knows_what_happened_meanwhile \
 	without_a_majority_a_known_token_gets_the_status_and_the_metrics \
+	the_port_of_the_guide_takes_both_families \
 	a_restore_lists_the_tokens_that_are_valid_again

@@ -437,6 +437,35 @@ a_client_keeps_its_leases_locks_and_jobs_under_new_tokens() {
 	flock -w $((10 * SLOW)) "$(lock 1 kept-2)" true
 }
 
+the_list_and_the_revocation_name_the_clients_and_their_leases() {
+	local command
+
+	new_token open
+	start_client c1 "$work/open"
+	wait_until 20 has_one_client open
+	ctl_on c1 lock acquire --lease "job 7" --ttl 1h left
+	ctl lock acquire --lease of-a-server --ttl 1h not-left
+	new_token open --replace
+	ctl token list | grep -E '^open .*\(old\) +now +never +1 '
+	ctl token list | grep -E '^[^ ]+ +open +.*\(old\)$'
+	ctl token revoke --old open 2>&1 | grep '^  .*, until now$'
+	wait_until 20 has_one_client open
+	ctl token revoke open >"$work/said"
+	grep 'But the lease "job 7" of .* stays for up to [0-9]*[hm]\.$' "$work/said"
+	grep 'holds the lock left' "$work/said"
+	expect_failure grep -e of-a-server -e 'not connected' "$work/said"
+	stop_client c1
+	new_token unused
+	ctl token revoke unused | grep 'may have another token'
+	new_token limited --allow lock:locks/
+	expect_equal 1 "$(ctl token revoke limited | wc -l)" "lines about a token whose leases end with it"
+	expect_status 1 flock -n "$(lock 1 left)" true
+	command=$(sed -n 's/.*To end it, run: //p' "$work/said")
+	bash -c "$command"
+	flock -w $((10 * SLOW)) "$(lock 1 left)" true
+	ctl lock release --lease of-a-server
+}
+
 body_for() {
 	case $1 in
 	/lock/*) echo '{"lock_id":"deploy","client_id":"deployer","value":"x"}' ;;
@@ -529,6 +558,7 @@ run_cases \
 	http_tokens_have_the_same_rules \
 	http_tokens_of_the_cluster_have_them_too \
 	a_client_keeps_its_leases_locks_and_jobs_under_new_tokens \
+	the_list_and_the_revocation_name_the_clients_and_their_leases \
 	join_keeps_the_token_unless_a_server_accepts_the_new_one \
 	join_refuses_the_token_of_another_cluster \
 	rules_survive_restarts_and_a_restore

@@ -573,6 +573,7 @@ static void try_frame(struct world *w, uint32_t kind)
 	case WIRE__FRAME__BODY_CLOCK_PROBE:
 	case WIRE__FRAME__BODY_CLOCK_ANSWER:
 	case WIRE__FRAME__BODY_SETTINGS:
+	case WIRE__FRAME__BODY_TOKEN_USES:
 	case WIRE__FRAME__BODY_QUEUE_GIVE:
 	case WIRE__FRAME__BODY_QUEUE_ASK:
 	case WIRE__FRAME__BODY_QUEUE_RECEIPT:

@@ -217,6 +217,8 @@ refuses() { # SERVER TOKEN
 	[ "$(at 6 curl -s -m 10 -o /dev/null -w '%{http_code}' --cacert /etc/coordfs/ca.pem --oauth2-bearer "$2" "https://n$1:8081/nodes")" = 401 ]
 }
 
+no_client_has_an_old_token() { at "$1" coordctl --json token list | jq -e '[.tokens[] | select(.old) | .hosts] | unique == [[]]'; } # SERVER
+
 the_tokens_are_replaced() {
 	local server old join i
 	server=$(one_of "${SERVERS[@]}")
@@ -231,7 +233,9 @@ the_tokens_are_replaced() {
 	join=$(run "$server" client-token-replace | tail -n 1)
 	for i in "${CLIENTS[@]}"; do
 		at "$i" sh -c "$join"
+		run_said "$i" guide/access.md 'coordctl restart'
 	done
+	wait_until 10 no_client_has_an_old_token "$server"
 	run "$server" client-token-revoke-old
 	evening
 }
