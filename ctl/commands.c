@@ -125,6 +125,8 @@ static bool is_period(void *into, const char *value)
 	{"exclusive", 'x', NULL, "take an exclusive lock, which is the default", AT(shared), .clears = true}
 #define ROW_MESSAGE \
 	{"message", 0, "TEXT", "tell others why the lock is held", AT(message), .take = take_message}
+#define ROW_FORWARD_HUP \
+	{"forward-hup", 0, NULL, "SIGHUP reloads the command, and is no request to stop", AT(forwards_hup)}
 #define ROW_LEASE_ID(help) \
 	{"lease", 0, "ID", help, AT(lease), .take = is_lease_id, .expected = "a text of 1 to 255 bytes"}
 #define ROW_LONG_TTL(help) {"ttl", 0, "TIME", help, AT(ttl_ms), RANGE_LONG_LEASE, .take = take_ttl}
@@ -201,6 +203,7 @@ static const struct cli_option lock_run_options[] = {
 	ROW_SHARED,
 	ROW_EXCLUSIVE,
 	ROW_MESSAGE,
+	ROW_FORWARD_HUP,
 	ROW_LEASE("lock"),
 	{0},
 };
@@ -307,6 +310,7 @@ static const struct cli_option ls_options[] = {
 
 static const struct cli_option value_run_options[] = {
 	ROW_LEASE("value"),
+	ROW_FORWARD_HUP,
 	{"check", 0, "COMMAND", "keep the value only while this shell command succeeds", AT(check)},
 	{"check-interval", 0, "TIME", "the pause between two checks",
 		AT(check_interval_ms), {QUANTITY_SECONDS, 1, HOUR_MS}, .otherwise = "5s"},

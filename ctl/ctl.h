@@ -59,6 +59,7 @@ struct ctl {
 	uint64_t retry_ms, debounce_ms;
 	bool print_version, skip_empty;
 	bool recursive, prefix; /* of `ls` */
+	bool forwards_hup;
 	const char *check;
 	const char *log_file;
 	uint64_t check_interval_ms, check_timeout_ms, check_failures;

@@ -68,6 +68,9 @@ void ctl_main(int argc, char **argv)
 	}
 	if (!arguments.command->offline) { /* the others wait for children of their own */
 		signals_act_as_init();
+		if (ctl.forwards_hup) {
+			signals_forward_hup();
+		}
 		ctl_await_socket(&ctl);
 	}
 	ctl_end(arguments.command->run(&ctl));

@@ -80,6 +80,7 @@ static int run_locked(struct locked_run *l, struct client *c, char **command)
 		.input = STDIN_FILENO,
 		.errors = l->once.errors,
 		.hold = &hold,
+		.offers_forward_hup = true,
 		.max_time_ms = l->ctl->max_time_ms});
 	stderr_copy_settle(l->once.errors);
 	signals_resume();

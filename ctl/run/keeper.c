@@ -195,6 +195,10 @@ static void pass_on(struct keeper *k, int sig)
 	witnessed = seen_ms != 0 && seen_ms + WITNESS_VALID_MS > a.due_ms;
 	if (signal_stops(sig)) {
 		pass_on_stop(k, sig, witnessed, a.direct);
+	} else if (sig == SIGHUP) { /* --forward-hup */
+		if (!witnessed && k->command != 0) {
+			(void)kill(k->command, sig); /* fails for a command of another user */
+		}
 	} else if (!witnessed) {
 		signal_group(k, sig);
 		signal_group(k, SIGCONT);
@@ -247,6 +251,7 @@ static void on_command(struct keeper *k, int status)
 		return;
 	}
 	k->command = 0;
+	k->setup->report->command.has_ended = true;
 	k->end->status = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
 	/* A shell reports the death of its child by the same status. */
 	if (k->end->status == 128 + SIGKILL && k->ending.state == RUNNING &&

@@ -17,14 +17,15 @@ enum keeper_progress {
 };
 
 struct keeper_command {
-	pid_t group;      /* 0: not started */
-	pid_t proc_group; /* the same, as /proc numbers it */
-	bool not_started; /* execvp() has failed */
+	pid_t group;            /* 0: not started */
+	pid_t proc_group;       /* the same, as /proc numbers it */
+	bool not_started;       /* execvp() has failed */
+	_Atomic bool has_ended; /* its own process; descendants may be left */
 	struct run_end end;
 };
 
 /* Shared memory that the keeper and the new command write. coordctl reads it after the keeper has
- * ended, or has sent something. */
+ * ended, or has sent something; only `has_ended` at any time. */
 struct keeper_report {
 	struct process_id keeper;
 	const char *node; /* to which a waiting keeper is connected */

@@ -19,6 +19,8 @@
 #include "ctl/run/signals.h"
 
 #define KILL_AGAIN_MS 10
+/* A command that still runs so long after SIGHUP has probably reloaded. Arbitrary. */
+#define OUTLIVES_MS 1000u
 
 /* --- what the command gets ------------------------------------------------------------- */
 
@@ -80,19 +82,47 @@ static bool reap(const struct run *run, pid_t keeper)
 	return ended;
 }
 
+/* The keeper does not print this, because standard error may block. A closed pipe must not end
+ * coordctl, and with it the command. */
+static void advise_forward_hup(void)
+{
+	const sighandler_t before = signal(SIGPIPE, SIG_IGN);
+
+	(void)fputs(
+		"coordctl: warning: the command still runs after SIGHUP, which asks coordctl and "
+		"all processes of the command to stop. To reload the command by SIGHUP, start "
+		"coordctl with --forward-hup\n",
+		stderr);
+	(void)signal(SIGPIPE, before);
+}
+
 /* Wait until the keeper has ended, or waits for another command. Returns the last signal that has
  * asked coordctl to end, or 0. */
 static int attend(struct keeper_setup *s, pid_t keeper)
 {
 	struct pollfd fds[] = {{s->signals, POLLIN, 0}, {s->link, POLLIN, 0}};
+	uint64_t advice_ms = 0; /* when to advise --forward-hup; 0: not at all */
 	int stop_signal = 0;
 
 	while (!reap(s->run, keeper)) {
 		unsigned char byte;
 
-		(void)poll(fds, ARRAY_SIZE(fds), -1); /* if it fails, look again */
+		if (advice_ms != 0 && ctl_left_ms(advice_ms) == 0) {
+			advice_ms = 0;
+			if (stop_signal == SIGHUP && !s->report->command.has_ended) {
+				advise_forward_hup();
+			}
+		}
+		/* If this fails, look again. */
+		(void)poll(fds, ARRAY_SIZE(fds), advice_ms != 0 ? (int)ctl_left_ms(advice_ms) : -1);
 		while ((byte = (unsigned char)signals_read(s->signals)) != 0) {
-			stop_signal = signal_stops(byte) ? byte : stop_signal;
+			if (signal_stops(byte)) {
+				if (byte == SIGHUP && stop_signal == 0 &&
+					s->run->offers_forward_hup) {
+					advice_ms = ctl_now_ms() + OUTLIVES_MS;
+				}
+				stop_signal = byte;
+			}
 			/* If this fails, the keeper has ended. */
 			(void)send(s->link, &byte, 1, MSG_DONTWAIT | MSG_NOSIGNAL);
 		}

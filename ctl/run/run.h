@@ -83,6 +83,7 @@ struct run {
 	const struct run_hold *hold; /* NULL: none */
 	struct run_series *series;   /* NULL: the keeper ends with this command */
 	bool in_pool;                /* no shell does job control for this process */
+	bool offers_forward_hup;     /* name that option if the command outlives a SIGHUP */
 	uint64_t max_time_ms;        /* 0: no limit */
 	uint64_t grace_ms; /* how long the command may go on when coordctl is asked to end */
 };

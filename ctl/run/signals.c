@@ -19,9 +19,15 @@ static struct {
 	sigset_t mask_before;
 } deferred;
 
+static struct {
+	bool is_forwarded;
+	bool was_ignored; /* by the parent */
+} hup;
+
 bool signal_stops(int sig)
 {
-	return sig == SIGTERM || sig == SIGINT || sig == SIGHUP || sig == SIGQUIT;
+	return sig == SIGTERM || sig == SIGINT || sig == SIGQUIT ||
+	       (sig == SIGHUP && !hup.is_forwarded);
 }
 
 static bool is_ignored(int sig)
@@ -76,6 +82,13 @@ void signals_survive_user(void)
 	}
 }
 
+/* Linux keeps a blocked signal pending even if it is ignored. */
+void signals_forward_hup(void)
+{
+	hup.is_forwarded = true;
+	hup.was_ignored = signal(SIGHUP, SIG_IGN) == SIG_IGN;
+}
+
 void signals_defer(void)
 {
 	if (deferred.on) {
@@ -86,16 +99,24 @@ void signals_defer(void)
 	(void)sigemptyset(&deferred.set);
 	(void)sigaddset(&deferred.set, SIGCHLD);
 	for (size_t i = 0; i < ARRAY_SIZE(passed_on); i++) {
-		if (!is_ignored(passed_on[i])) {
+		if (!is_ignored(passed_on[i]) || (passed_on[i] == SIGHUP && hup.is_forwarded)) {
 			(void)sigaddset(&deferred.set, passed_on[i]);
 		}
 	}
 	(void)sigprocmask(SIG_BLOCK, &deferred.set, &deferred.mask_before);
 }
 
-void signals_restore(void)
+static void unblock(void)
 {
 	(void)sigprocmask(SIG_SETMASK, &deferred.mask_before, NULL);
+}
+
+void signals_restore(void)
+{
+	if (hup.is_forwarded && !hup.was_ignored) {
+		(void)signal(SIGHUP, SIG_DFL);
+	}
+	unblock();
 }
 
 void signals_reset(void)
@@ -116,7 +137,7 @@ void signals_resume(void)
 	ASSERT(deferred.on);
 	deferred.on = false;
 	reap_from_now_on();
-	signals_restore();
+	unblock();
 }
 
 void signals_end_as(int status)

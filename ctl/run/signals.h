@@ -23,12 +23,16 @@ void signals_act_as_init(void);
 /* SIGUSR1 and SIGUSR2 are for the command: do not end on them while there is none. */
 void signals_survive_user(void);
 
+/* For --forward-hup: from now on, SIGHUP asks nothing to end. It is deferred for the command, even
+ * if the parent had ignored it, and is dropped while there is no command. */
+void signals_forward_hup(void);
+
 /* Block SIGCHLD and the signals that are passed on to commands. May be repeated. */
 void signals_defer(void);
 /* Let deferred signals take effect, which may end the process. From here on, children that end are
  * reaped at once. */
 void signals_resume(void);
-/* In a new process that is about to run a command: restore the mask that coordctl has inherited. */
+/* In a new process that is about to run a command: restore what coordctl has inherited. */
 void signals_restore(void);
 /* In a new process that is about to run a helper: remove coordctl's handlers, and block nothing. */
 void signals_reset(void);

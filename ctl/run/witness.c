@@ -63,7 +63,8 @@ void witness_ended(struct witness *w, int wait_status)
 	const int sig = WIFSIGNALED(wait_status) ? WTERMSIG(wait_status) : 0;
 
 	w->seen_ms[sig] = ctl_now_ms();
-	w->broken = !signal_stops(sig) && sig != SIGUSR1 && sig != SIGUSR2 && sig != SIGKILL;
+	w->broken = !signal_stops(sig) && sig != SIGHUP && sig != SIGUSR1 && sig != SIGUSR2 &&
+		    sig != SIGKILL;
 	(void)close(w->pipe);
 	w->pid = 0;
 }

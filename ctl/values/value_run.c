@@ -198,7 +198,8 @@ int ctl_value_run(const struct ctl *ctl)
 	begin(&r);
 	signals_defer();
 	link = start_keeping(&r);
-	end = run_command(&(struct run){.argv = command, .input = STDIN_FILENO});
+	end = run_command(
+		&(struct run){.argv = command, .input = STDIN_FILENO, .offers_forward_hup = true});
 	(void)shutdown(link, SHUT_WR);
 	signals_resume();
 	(void)recv(link, &byte, 1, 0); /* returns when the value is released */

@@ -38,7 +38,7 @@ install_services() { # MACHINE
 
 	stand_in "$1" my-server 'exec sleep infinity'
 	save "$1" register /usr/local/bin/register
-	unit "$1" register "$(block script-lines && echo "Environment=address=%H:80")"
+	unit "$1" register "$(block script-lines && block reload-line && echo "Environment=address=%H:80")"
 	stand_in "$1" update-balancer 'echo "$@" >"/shared/balanced.$(hostname)"'
 	save "$1" discover /usr/local/bin/discover
 	unit "$1" discover "$(block script-lines)"

@@ -53,6 +53,60 @@ a_signal_for_coordctl_and_its_keeper_is_passed_on() {
 	expect_status 143 wait "$runner"
 }
 
+# Starts a server that has a worker, and that writes a line to `reloads` at each SIGHUP. Sets $runner.
+serve() { # ARGUMENT...
+	in_new_dir
+	coordctl "$@" -- sh -c 'trap "echo HUP >>reloads" HUP; sleep 1000 & echo $! >worker; echo $$ >pid
+		until [ -e go ]; do sleep 0.05; done; exit 7' 2>said &
+	runner=$!
+}
+
+reloads() { kill -HUP "$runner" && wait_until 10 lines_are reloads "$1"; } # LINES
+
+# A coordctl that is stopping would wait for the worker.
+a_forwarded_hup_reaches_only_the_command() {
+	local way
+	for way in "lock run --forward-hup reloaded" "value run --forward-hup reloaded x"; do
+		# shellcheck disable=SC2086 # several words
+		serve $way
+		has_begun
+		reloads HUP
+		reloads "HUP HUP"
+		touch go
+		expect_status 7 wait "$runner"
+		grep '^State:.S' "/proc/$(cat worker)/status"
+		kill "$(cat worker)"
+		expect_no_output "messages" cat said
+	done
+}
+
+a_standby_ignores_a_forwarded_hup() {
+	local first
+	begin standby
+	first=$PWD
+	serve lock run --forward-hup standby
+	wait_until 10 waiters_are 1 standby 1
+	kill -HUP "$runner"
+	touch "$first/go"
+	has_begun
+	reloads HUP
+	kill "$runner"
+	expect_status 143 wait "$runner"
+	lines_are reloads HUP
+}
+
+a_command_that_outlives_a_hup_is_told_the_option() {
+	serve lock run unreloaded
+	has_begun
+	reloads HUP
+	wait_until 10 is_gone "$(cat worker)"
+	wait_until 10 grep -e --forward-hup said
+	reloads "HUP HUP"
+	touch go
+	expect_status 7 wait "$runner"
+	expect_equal 1 "$(grep -c -e --forward-hup said)" "warnings"
+}
+
 a_killed_coordctl_takes_all_along() {
 	begin killed
 	kill -KILL "$runner"
@@ -149,6 +203,9 @@ run_cases \
 	a_stop_holds_the_lock_until_all_are_gone \
 	a_signal_for_all_is_not_repeated \
 	a_signal_for_coordctl_and_its_keeper_is_passed_on \
+	a_forwarded_hup_reaches_only_the_command \
+	a_standby_ignores_a_forwarded_hup \
+	a_command_that_outlives_a_hup_is_told_the_option \
 	a_killed_coordctl_takes_all_along \
 	a_killed_keeper_takes_all_along \
 	the_next_command_clears_an_abandoned_cgroup \

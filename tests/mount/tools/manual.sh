@@ -249,6 +249,15 @@ a_wrong_setting_is_not_installed() {
 	done
 }
 
+the_registered_server_is_reloaded() {
+	need_cluster
+	stand_in 1 my-server 'trap "echo $$ >>/shared/reloaded" HUP; echo $$ >/shared/serving; while :; do sleep 1; done'
+	at 1 systemctl restart register
+	wait_until 30 test -s "$shared/serving"
+	at 1 systemctl reload register
+	wait_until 30 cmp "$shared/serving" "$shared/reloaded"
+}
+
 # coordd stays stopped although the services start again.
 they_work_after_a_stop_and_a_start_of_coordd() {
 	need_cluster
@@ -380,6 +389,7 @@ CASES=(
 	the_crontab_of_the_cluster_runs_and_tells_of_a_failure
 	the_services_work
 	a_wrong_setting_is_not_installed
+	the_registered_server_is_reloaded
 	they_work_after_a_stop_and_a_start_of_coordd
 	they_work_after_a_late_start_of_coordd
 	videos_are_transcoded_on_other_machines

@@ -159,12 +159,16 @@ the_next_leader_takes_over() {
 
 	enter_demo
 	# shellcheck disable=SC2016 # the stand-in expands it
-	stand_in my-scheduler 'coordctl lock write "n$node:80" && exec sleep infinity'
+	stand_in my-scheduler 'trap "coordctl lock write reloaded" HUP; coordctl lock write "n$node:80" || exit; sleep infinity & until wait $!; do kill -0 $! || exit; done'
 	start_block 1 leader
 	first=$!
 	wait_until 10 grep -x n1:80 cluster/mnt3/locks/leader
 	start_block 2 leader
 	wait_until 10 waiters_are 3 leader 1
+	for MAINPID in $! "$first"; do
+		MAINPID=$MAINPID sh -c "$(python3 "$SOURCE/tests/lib/manual.py" show reload-line | sed 's/^ExecReload=//')"
+	done
+	wait_until 10 grep -x reloaded cluster/mnt3/locks/leader
 	kill "$first"
 	wait_until 10 grep -x n2:80 cluster/mnt3/locks/leader
 }
