@@ -431,6 +431,7 @@ api_handler api_queue_status;
 
 api_handler api_cache_read;
 api_handler api_cache_write;
+api_handler api_cache_replace;
 api_handler api_cache_add;
 api_handler api_cache_remove;
 api_handler api_cache_hold;

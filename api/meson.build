@@ -51,6 +51,7 @@ api_sources = api_readers + files(
   'values/list.c',
   'values/pace.c',
   'values/readout.c',
+  'values/replace.c',
   'values/values.c',
 )
 

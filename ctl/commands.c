@@ -299,7 +299,12 @@ static const struct cli_option purge_options[] = {
 static struct cli_option set_options[QUEUE_SETTINGS_N + 1]; /* see commands_init() */
 
 static const struct cli_option get_options[] = {ROW_PRINT_VERSION("print its version instead"), {0}};
-static const struct cli_option put_options[] = {ROW_IF_VERSION, ROW_PRINT_VERSION("print the new version"), {0}};
+static const struct cli_option put_options[] = {
+	{"replace", 0, NULL, "put a new file in the value's place, as mv does; readers keep the old one whole", AT(replaces_file)},
+	ROW_IF_VERSION,
+	ROW_PRINT_VERSION("print the new version"),
+	{0},
+};
 static const struct cli_option rm_options[] = {ROW_IF_VERSION, {0}};
 
 static const struct cli_option ls_options[] = {

@@ -57,7 +57,7 @@ struct ctl {
 	const char *if_version, *replace, *serial;
 	const char *message, *lease; /* of a lock */
 	uint64_t retry_ms, debounce_ms;
-	bool print_version, skip_empty;
+	bool print_version, skip_empty, replaces_file;
 	bool recursive, prefix; /* of `ls` */
 	bool forwards_hup;
 	const char *check;

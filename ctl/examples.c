@@ -58,7 +58,7 @@ static const struct example {
 	{"queue delete", "remove a queue that nobody needs", "coordctl queue delete images"},
 
 	{"get", "print a setting", "coordctl get app/limit"},
-	{"put", "change a setting for all machines", "coordctl put app/limit 100"},
+	{"put", "change a setting for all machines", "coordctl put --replace app/limit 100"},
 	{"ls", "list all keys below a directory", "coordctl ls -R app"},
 	{"rm", "remove a setting", "coordctl rm app/limit"},
 	{"watch", "reload a service now, and after each change in a directory",

@@ -7,7 +7,8 @@
  *
  *   walk --a write lacks a directory--> create it, unless it exists by now --> walk
  *    |---not in memory here, or perhaps out of date--> fetch it, or catch up --> walk
- *    +---the value: read it, remove it, or change it and sync it if requested --> answer
+ *    |---the value: read it, remove it, or change it and sync it if requested --> answer
+ *    +---the value: replace it (replace.h) --> answer; or, if it has changed meanwhile, walk
  *
  * A read that waits for another version than the one that its client has goes on when the value may
  * have changed, and walks again. Its answer is paced (pace.h), and so is that of a large value.
@@ -24,6 +25,7 @@
 #include "include/coordfs/clock.h"
 #include "include/coordfs/ephemeral.h"
 #include "api/leases/leases.h"
+#include "api/values/replace.h"
 
 #define NUMBER_MAX 32u /* bytes of a number with its line end, and more */
 #define TTL_KEEP UINT64_MAX
@@ -46,6 +48,8 @@ struct value_op {
 	int64_t by;             /* VALUE_ADD */
 	uint64_t if_version;
 	bool if_absent;
+	bool replaces; /* VALUE_WRITE: put a new value in the place of one that exists */
+	struct replacement replacement;
 	uint64_t after; /* VALUE_WRITE: the version for core_cache_follow(); 0: none */
 	/* VALUE_READ: wait for another version than this; 0: until there is a value */
 	uint64_t not_version;
@@ -269,6 +273,7 @@ static void on_client_gone(void *arg)
 	if (v->catching_up != NULL) {
 		core_queue_forget(v->api->o.core, v->catching_up);
 	}
+	replace_cancel(&v->replacement);
 	value_free(v);
 }
 
@@ -443,6 +448,50 @@ static void write_value(struct value_op *v, uint64_t dir, struct core_name name,
 	}
 }
 
+/* replace_fn */
+static void on_replaced(void *arg, enum status st, uint64_t version)
+{
+	struct value_op *v = arg;
+
+	if (st == ST_OK) {
+		v->version = version;
+		answer_written(v);
+	} else if (st == ST_STALE) {
+		walk(v);
+	} else {
+		finish(v, st);
+	}
+}
+
+/* The new value keeps the old one's owner, so the caller needs the right to write to the old one,
+ * besides the rights for mv(1). */
+static void replace_value(
+	struct value_op *v, uint64_t dir, struct core_name name, const struct core_cache_info *old)
+{
+	if (!is_allowed(v, &v->dir, 03) || !may_remove(v, old)) {
+		refuse_forbidden(v);
+		return;
+	}
+	if (v->if_version != 0 && v->if_version != old->version) {
+		finish(v, ST_STALE);
+		return;
+	}
+	v->replacement = (struct replacement){.core = v->api->o.core,
+		.dir = dir,
+		.name = name,
+		.old = old->attr,
+		.write = {.if_version = v->if_version,
+			.bearer = v->user.bearer,
+			.data = v->data,
+			.clears_setid = !api_is_privileged(v->user),
+			.set = CORE_CACHE_SET_TTL | (v->private ? CORE_CACHE_SET_MODE : 0),
+			.attr = {.ttl_ms = v->ttl_ms != TTL_KEEP ? v->ttl_ms : old->attr.ttl_ms,
+				.mode = v->mode}},
+		.done = on_replaced,
+		.arg = v};
+	replace_begin(&v->replacement);
+}
+
 static void change_value(
 	struct value_op *v, uint64_t dir, struct core_name name, const struct core_cache_info *info)
 {
@@ -464,7 +513,11 @@ static void change_value(
 		value_free(v);
 		return;
 	}
-	write_value(v, dir, name, info->file);
+	if (v->replaces && !(info->hidden && info->file == v->made)) {
+		replace_value(v, dir, name, info);
+	} else {
+		write_value(v, dir, name, info->file);
+	}
 }
 
 /* core_cache_may_fn: the value cannot change between this check and its removal. */
@@ -725,19 +778,45 @@ static bool read_bytes(struct value_op *v, const struct fields *f)
 	return true;
 }
 
-/* Read a write of a plain value, or an addition. */
-static bool read_change(struct value_op *v, const struct fields *f)
+/* Refuse a field that asks for what only another route does: it must not be ignored. */
+static bool lacks_field(
+	const struct value_op *v, const struct fields *f, const char *name, const char *message)
 {
-	if (fields_get(f, "ephemeral") != NULL && fields_get(f, "ephemeral")->kind != FIELD_FALSE) {
-		api_refuse_field(v->request, "unknown_field", "ephemeral",
-			"there is no field 'ephemeral': /cache/hold writes an ephemeral value");
+	if (fields_get(f, name) != NULL && fields_get(f, name)->kind != FIELD_FALSE) {
+		api_refuse_field(v->request, "unknown_field", name, message);
 		return false;
 	}
+	return true;
+}
+
+/* Read what all writes of a plain value have. */
+static bool read_plain(struct value_op *v, const struct fields *f)
+{
 	v->ttl_ms = fields_get(f, "ttl") != NULL ? fields_value(f, "ttl") : TTL_KEEP;
+	return lacks_field(v, f, "ephemeral",
+		       "there is no field 'ephemeral': /cache/hold writes an ephemeral value") &&
+	       read_write(v, f);
+}
+
+static bool read_replace(struct value_op *v, const struct fields *f)
+{
+	v->replaces = true;
+	v->sync = true;
+	return read_plain(v, f) && read_bytes(v, f);
+}
+
+/* Read a write in place, or an addition. */
+static bool read_change(struct value_op *v, const struct fields *f)
+{
+	if (!lacks_field(v, f, "replace",
+		    "there is no field 'replace': /cache/replace puts a new file in a value's "
+		    "place")) {
+		return false;
+	}
 	v->sync = fields_value(f, "sync");
 	v->after = v->what == VALUE_WRITE ? fields_value(f, "after") : 0;
 	v->by = v->what == VALUE_ADD ? (int64_t)fields_value(f, "by") : 0;
-	return read_write(v, f) && (v->what == VALUE_ADD || read_bytes(v, f));
+	return read_plain(v, f) && (v->what == VALUE_ADD || read_bytes(v, f));
 }
 
 static bool read_hold(struct value_op *v, const struct fields *f)
@@ -768,6 +847,11 @@ void api_cache_read(struct api *a, struct http_request *r, const struct fields *
 void api_cache_write(struct api *a, struct http_request *r, const struct fields *f)
 {
 	begin(a, r, f, VALUE_WRITE, read_change);
+}
+
+void api_cache_replace(struct api *a, struct http_request *r, const struct fields *f)
+{
+	begin(a, r, f, VALUE_WRITE, read_replace);
 }
 
 void api_cache_add(struct api *a, struct http_request *r, const struct fields *f)

@@ -260,6 +260,17 @@ void core_cache_discard(struct core *c, uint64_t file)
 	}
 }
 
+void core_cache_remove_later(struct core *c, uint64_t dir, struct core_name name)
+{
+	if (!node_of_core(c)->stopping) {
+		struct core_cache_op *op =
+			core_cache_remove(c, dir, name, false, ignore_result, NULL);
+
+		op->done = NULL;
+		op->deadline_ms = UINT64_MAX;
+	}
+}
+
 void op_expire(struct node *n, const struct value *v, bool unmade)
 {
 	const struct cache_line *l = line_find(n, cache_key_of(v));
@@ -302,6 +313,13 @@ struct core_cache_op *core_cache_rename(
 	command.op_case = WIRE__COMMAND__OP_VALUE_RENAME;
 	command.value_rename = &w;
 	return change_names(n, &command, done, arg);
+}
+
+uint64_t core_cache_version_at_rename(struct core *c, uint64_t file)
+{
+	const struct value *v = state_value(node_of_core(c)->state, file);
+
+	return v != NULL ? v->place << VALUE_VERSION_SHIFT : 0;
 }
 
 struct core_cache_op *core_cache_set_attr(struct core *c, uint64_t dir, unsigned set,

@@ -45,6 +45,12 @@ static int ask(const struct ctl *ctl, const char *node, const char *path, cJSON 
 	/* Only its own node can serve a client, while any node serves a lease. */
 	a = CALL(c, path, body, .only_once = cJSON_HasObjectItem(body, "client_id"));
 	client_need_status(c, &a);
+	if (ctl->replaces_file && answer_says(&a, "no_path")) {
+		ctl_fail(CTL_FAILED,
+			"%s: nothing was written, because this node's coordd is too old for "
+			"--replace: upgrade it, or use mv on a mount",
+			name);
+	}
 	if (ctl->json) {
 		(void)fputs(a.text, stdout);
 	} else if (ctl->print_version && cJSON_HasObjectItem(a.json, "version")) {
@@ -76,6 +82,9 @@ int ctl_put(const struct ctl *ctl)
 {
 	cJSON *body = with_value(body_with("key", ctl_key(ctl)), ctl->operands[1]);
 
+	if (ctl->replaces_file) {
+		return ask(ctl, ctl->socket, "/cache/replace", body);
+	}
 	(void)cJSON_AddTrueToObject(body, "sync");
 	return ask(ctl, ctl->socket, "/cache/write", body);
 }

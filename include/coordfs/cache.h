@@ -367,6 +367,8 @@ void core_cache_discard(struct core *c, uint64_t file);
 /* Remove a name. ST_IS_DIR, ST_NOT_DIR: `directory` does not match; ST_NOT_EMPTY. */
 struct core_cache_op *core_cache_remove(struct core *c, uint64_t dir, struct core_name name,
 	bool directory, core_cache_fn *done, void *arg);
+/* Remove the name of a value whenever the cluster allows that, without a result. */
+void core_cache_remove_later(struct core *c, uint64_t dir, struct core_name name);
 
 /* link(2): give a value another name. All names are equal: the value is removed with its last one.
  * ST_EXISTS; ST_DENIED: it is a directory. */
@@ -387,6 +389,8 @@ struct core_cache_rename {
  * cannot be moved into itself. */
 struct core_cache_op *core_cache_rename(
 	struct core *c, const struct core_cache_rename *req, core_cache_fn *done, void *arg);
+/* The version that its last rename gave the value, whatever was written since. 0: it is gone. */
+uint64_t core_cache_version_at_rename(struct core *c, uint64_t file);
 /* chmod(2), chown(2) and utimens(2) for a directory. */
 struct core_cache_op *core_cache_set_attr(struct core *c, uint64_t dir, unsigned set,
 	const struct core_cache_attr *attr, core_cache_fn *done, void *arg);

@@ -15,7 +15,7 @@ reports+=(/lease/status)
 pages=(/openapi.json /docs /)
 posts+=(/token/create /token/revoke /queue/bury /queue/wait /queue/remove /queue/requeue /queue/skip /queue/workers
 	/queue/show /queue/results /queue/finished /queue/purge /writable)
-posts+=(/cache/hold /cache/renew /cache/release)
+posts+=(/cache/replace /cache/hold /cache/renew /cache/release)
 posts+=(/cache/remove /queue/delete /lock/read /lock/write /lease/end /log/level /token/create/http /token/revoke/old)
 operators=(/backup /token/list /debug) # paths for operators, besides /members
 
@@ -91,6 +91,8 @@ good_requests_are_answered_as_it_says() {
 		["POST", "/cache/remove", 409, "{\"key\":\"n\",\"version\":\"1\"}"]
 		["POST", "/cache/remove", 200, "{\"key\":\"n\"}"]
 		["POST", "/cache/remove", 404, "{\"key\":\"n\"}"]
+		["POST", "/cache/replace", 200, "{\"key\":\"a/b\",\"value\":\"x\"}"]
+		["POST", "/cache/replace", 409, "{\"key\":\"a\",\"value\":\"x\"}"]
 		["POST", "/cache/add", 409, "{\"key\":\"a/b\"}"]
 		["POST", "/cache/read", 200, "{\"key\":\"a/b\"}"]
 		["POST", "/cache/read", 409, "{\"key\":\"a\"}"]
@@ -223,6 +225,7 @@ without_a_majority_it_is_503() {
 		["POST", "/queue/set", 503, "{\"queue_name\":\"q\",\"max_depth\":0}"]
 		["POST", "/cache/write", 503, "{\"key\":\"new\",\"value\":\"x\"}"]
 		["POST", "/cache/hold", 503, "{\"key\":\"e\",\"client_id\":\"c\",\"value\":\"x\"}"]
+		["POST", "/cache/replace", 503, "{\"key\":\"new\",\"value\":\"x\"}"]
 		["POST", "/cache/add", 503, "{\"key\":\"new\"}"]
 		["POST", "/cache/list", 503, "{}"]
 		["POST", "/cache/read", 503, "{\"key\":\"a/b\"}"]

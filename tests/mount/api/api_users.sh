@@ -95,6 +95,11 @@ values_follow_their_modes() {
 	may yes ann /cache/write '{"key":"team/roots","value":"x","ttl":600}' 'setfattr -n user.coordfs.ttl -v 600 cache/team/roots'
 	may no ann /cache/write '{"key":"sticky/roots","value":"x","ttl":600}' 'setfattr -n user.coordfs.ttl -v 600 cache/sticky/roots'
 	may no ann /cache/write '{"key":"team/roots","value":"x","mode":"0600"}' 'chmod 600 cache/team/roots'
+	may yes ann /cache/replace '{"key":"team/roots","value":"y"}'
+	owner_is "0:4000 666" cache/team/roots
+	may no ann /cache/replace '{"key":"sticky/roots","value":"y"}' 'echo y >cache/sticky/new && mv cache/sticky/new cache/sticky/roots'
+	chmod 644 "$v/team/roots"
+	may no ann /cache/replace '{"key":"team/roots","value":"z"}' 'echo z >cache/team/roots'
 	may yes bob /cache/write '{"key":"fixed","value":"x","mode":"0444"}'
 	owner_is "4002:4102 444" cache/fixed
 	may no bob /cache/write '{"key":"fixed","value":"y"}' 'echo y >cache/fixed'

@@ -81,6 +81,64 @@ a_removal_takes_no_newer_value() {
 	done
 }
 
+# Checks V20.
+a_replaced_value_stays_whole_for_its_readers() {
+	need_mounts
+	local node name was
+	for name in limit "$(printf 'é%.0s' {1..127})"; do
+		ctl put --replace "kept/$name" 100
+		chmod 640 "$cache/kept/$name"
+		[ "$(id -u)" != 0 ] || chown 1234:5678 "$cache/kept/$name"
+		setfattr -n user.coordfs.ttl -v 1h "$cache/kept/$name"
+		was=$(stat -c '%a %u %g' "$cache/kept/$name")
+		for node in 1 2; do
+			ctl put --replace "kept/$name" 100
+			exec 3<"$(mnt $node)/cache/kept/$name"
+			prints 3 stat -L -c %s /dev/fd/3
+			ctl put --replace "kept/$name" 25000
+			prints 100 dd bs=3 count=1 status=none <&3
+			prints 25000 cat "$(mnt $node)/cache/kept/$name"
+		done
+		prints "$was" stat -c '%a %u %g' "$cache/kept/$name"
+		prints 3600 getfattr --only-values -n user.coordfs.ttl "$cache/kept/$name"
+		prints "$name" ctl ls kept
+		ctl rm "kept/$name"
+	done
+}
+
+a_replacement_keeps_to_versions() {
+	local first second
+	expect_status 3 far put --replace --if-version 7 swapped/v a
+	first=$(far put --replace --if-version 0 --print-version swapped/v a)
+	expect_status 3 ctl put --replace --if-version 0 swapped/v b
+	second=$(ctl put --replace --if-version "$first" --print-version swapped/v b)
+	prints "$second" far get --print-version swapped/v
+	expect_status 3 far put --replace --if-version "$first" swapped/v c
+	expect_status 125 far put --replace swapped c
+	answers 400 '.message | contains("/cache/replace")' api 1 /cache/write -d '{"key":"swapped/v","value":"c","replace":true}'
+	prints b ctl get swapped/v
+}
+
+# All plain replacements succeed. Of those that name one version, exactly one does.
+replacements_at_once_leave_one_value() {
+	local version i won
+	local -a writers
+	for _ in 1 2 3; do
+		writers=()
+		for i in 1 2 1 2; do
+			ctl_on $i put --replace raced/v any &
+			writers+=($!)
+		done
+		for i in "${writers[@]}"; do wait "$i"; done
+		version=$(ctl get --print-version raced/v)
+		won=$(for i in 1 2 3 4; do
+			{ ! ctl_on $((i % 2 + 1)) put --replace --if-version "$version" raced/v $i || echo $i; } &
+		done)
+		prints "$won" ctl get raced/v
+	done
+	wait_until 10 eval '[ "$(ctl ls raced)" = v ]'
+}
+
 rm_takes_only_the_name() {
 	need_mounts
 	ctl put names/sub/value x
@@ -252,6 +310,9 @@ run_cases \
 	put_warns_of_an_empty_input \
 	a_version_is_a_condition \
 	a_removal_takes_no_newer_value \
+	a_replaced_value_stays_whole_for_its_readers \
+	a_replacement_keeps_to_versions \
+	replacements_at_once_leave_one_value \
 	rm_takes_only_the_name \
 	ls_lists_names_and_keys \
 	ls_prints_odd_names_as_text \
