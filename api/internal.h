@@ -444,9 +444,17 @@ uint64_t held_lease_ms(struct api *a, struct http_request *r, const struct field
 
 /* --- answers to reads (readout.c) -------------------------------------------------------- */
 
-/* The answer for these bytes of the value. The caller gets a reference. */
-struct readout *readout_get(
-	struct api *a, uint64_t file, uint64_t version, struct core_data *data, bool base64);
+/* The field "access": the mode, the owner and the group, such as "0644:0:0". Unused bytes are 0. */
+struct api_access {
+	char text[32];
+};
+
+struct api_access api_access_of(const struct core_cache_attr *attr);
+
+/* The answer for these bytes of the value, with "access" unless that is empty. The caller gets a
+ * reference. */
+struct readout *readout_get(struct api *a, uint64_t file, uint64_t version, struct core_data *data,
+	struct api_access access, bool base64);
 void readout_unref(struct readout *o); /* accepts NULL */
 /* Returns the cost, for pace_charge(). */
 uint64_t readout_answer(struct readout *o, struct http_request *r);

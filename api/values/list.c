@@ -110,6 +110,7 @@ static void add_details(struct survey *s, uint64_t file)
 	(void)snprintf(text, sizeof text, "%04" PRIo32, info.attr.mode);
 	json_string(&s->json, "mode", text);
 	json_u64(&s->json, "uid", info.attr.uid);
+	json_string(&s->json, "access", api_access_of(&info.attr).text);
 	json_u64(&s->json, "changed", info.attr.mtime_ns / 1000000);
 	if (!info.directory) {
 		json_u64(&s->json, "size", info.size);
@@ -276,6 +277,17 @@ static uint64_t find_dir(const struct listing *l, struct api_resolved *ret_path)
 	return ret_path->dir;
 }
 
+/* The root's mode and owner never change. */
+static void add_own_access(const struct listing *l, uint64_t dir, struct json *j)
+{
+	struct core_cache_info info;
+
+	if (l->details && dir != CORE_CACHE_ROOT &&
+		core_cache_info(l->api->o.core, dir, &info) == ST_OK) {
+		json_string(j, "access", api_access_of(&info.attr).text);
+	}
+}
+
 static void on_changed(void *arg, enum status st, uint64_t index);
 
 static void list(void *arg)
@@ -297,6 +309,7 @@ static void list(void *arg)
 		api_watch_path(l->api, l->request, l->key, l->op);
 		return;
 	}
+	add_own_access(l, dir, &s.json);
 	api_answer(l->request, &s.json);
 	free(l);
 }

@@ -2,6 +2,9 @@
  * readout.c - the answer to a read of a value. All requests that have read the same bytes share one
  * answer, which is encoded once and lives until the last of them is sent.
  */
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "include/coordfs/cache.h"
 #include "api/internal.h"
 
@@ -13,6 +16,7 @@ struct readout_key {
 	uint64_t version;
 	uint32_t state; /* enum core_cache_state */
 	uint32_t base64;
+	struct api_access access;
 };
 
 struct readout {
@@ -23,10 +27,20 @@ struct readout {
 	UT_hash_handle hh;    /* api->readouts */
 };
 
-struct readout *readout_get(
-	struct api *a, uint64_t file, uint64_t version, struct core_data *data, bool base64)
+struct api_access api_access_of(const struct core_cache_attr *attr)
 {
-	const struct readout_key key = {data, version, core_cache_state(a->o.core, file), base64};
+	struct api_access access = {""};
+
+	(void)snprintf(access.text, sizeof access.text, "%04" PRIo32 ":%" PRIu32 ":%" PRIu32,
+		attr->mode & CORE_MODE_MAX, attr->uid, attr->gid);
+	return access;
+}
+
+struct readout *readout_get(struct api *a, uint64_t file, uint64_t version, struct core_data *data,
+	struct api_access access, bool base64)
+{
+	const struct readout_key key = {
+		data, version, core_cache_state(a->o.core, file), base64, access};
 	struct readout *o = TABLE_GET(a->readouts, key, key);
 
 	if (o->refs++ == 0) {
@@ -56,6 +70,9 @@ static void encode(struct readout *o)
 	api_json_message(&j, "value", bytes, len, o->key.base64);
 	json_string(&j, "state", states[o->key.state]);
 	api_json_id(&j, "version", o->key.version);
+	if (o->key.access.text[0] != '\0') {
+		json_string(&j, "access", o->key.access.text);
+	}
 	json_close(&j, '}');
 	wire_buf_append(&j.text, "\n", 1);
 	o->text = j.text;

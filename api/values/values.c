@@ -53,11 +53,13 @@ struct value_op {
 	uint64_t after; /* VALUE_WRITE: the version for core_cache_follow(); 0: none */
 	/* VALUE_READ: wait for another version than this; 0: until there is a value */
 	uint64_t not_version;
-	uint64_t until_ms; /* by clock_boot_ms(); 0: do not wait */
-	uint64_t made;     /* the value that this request has created; 0: none */
-	uint32_t mode;     /* permissions of the value */
-	bool private;      /* `mode` was asked for: never write into the value of another user */
-	uint64_t ttl_ms;   /* of the value from then on; TTL_KEEP: as it was */
+	const char *not_access;   /* borrowed; the wait also ends at another "access"; or NULL */
+	struct api_access access; /* of the value that was read, if there is `not_access` */
+	uint64_t until_ms;        /* by clock_boot_ms(); 0: do not wait */
+	uint64_t made;            /* the value that this request has created; 0: none */
+	uint32_t mode;            /* permissions of the value */
+	bool private;    /* `mode` was asked for: never write into the value of another user */
+	uint64_t ttl_ms; /* of the value from then on; TTL_KEEP: as it was */
 	struct core_maker maker; /* of an ephemeral value; owner 0: none */
 	bool standby;            /* of that maker */
 	uint64_t lease_ms;
@@ -158,7 +160,7 @@ static void on_paced(void *arg)
 
 static void answer_read(struct value_op *v)
 {
-	v->readout = readout_get(v->api, v->file, v->version, v->seen, v->base64);
+	v->readout = readout_get(v->api, v->file, v->version, v->seen, v->access, v->base64);
 	if (v->watched || core_data_size(v->seen) > SMALL_BYTES) {
 		v->answering = (struct pace_job){.fn = on_paced, .arg = v};
 		pace_run(&v->api->pace, &v->answering, http_charged(v->request));
@@ -293,6 +295,12 @@ static void on_changed(void *arg, enum status st, uint64_t file)
 	}
 }
 
+static bool has_other_access(const struct value_op *v, const struct core_cache_info *info)
+{
+	return info != NULL && v->not_access != NULL &&
+	       strcmp(v->not_access, api_access_of(&info->attr).text) != 0;
+}
+
 /* Wait if the client wants another version than the present one, or if a program of this node is
  * about to fill the value. `info` NULL: there is no value; `name` empty: nor its directory. false:
  * the read goes on. */
@@ -303,7 +311,8 @@ static bool waits(
 	bool held = info != NULL && core_cache_is_held(v->api->o.core, info->file);
 	uint64_t now_ms = clock_boot_ms();
 
-	if (v->until_ms == 0 || (version != v->not_version && !held)) {
+	if (v->until_ms == 0 ||
+		((version != v->not_version || has_other_access(v, info)) && !held)) {
 		return false;
 	}
 	v->op = core_cache_watch(v->api->o.core, dir, name,
@@ -376,6 +385,9 @@ static void read_value(
 		v->seen = core_data_ref(info->data);
 		v->file = info->file;
 		v->version = info->version;
+		if (v->not_access != NULL) {
+			v->access = api_access_of(&info->attr);
+		}
 		if (core_cache_reads_through(v->api->o.core, v->file)) {
 			v->op = core_cache_sync(v->api->o.core, v->file, on_synced, v);
 		} else {
@@ -718,6 +730,9 @@ static bool read_query(struct value_op *v, const struct fields *f)
 	if (fields_get(f, "not_version") != NULL) { /* "timeout" alone has no effect */
 		v->not_version = fields_value(f, "not_version");
 		v->until_ms = clock_boot_ms() + api_timeout(v->request, f);
+	}
+	if (fields_has(f, "not_access")) {
+		v->not_access = fields_get(f, "not_access")->text;
 	}
 	v->base64 = fields_value(f, "encoding");
 	v->follow = fields_value(f, "follow");

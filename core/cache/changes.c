@@ -30,6 +30,9 @@ void caches_announce(struct node *n, const struct value_change *change)
 		.to = {.dir = change->to_dir, .name = change->to_name}};
 
 	checks_changed(n, change);
+	if (change->kind == CORE_CHANGE_ATTRIBUTES) {
+		ops_attributes_written(n, change->at);
+	}
 	if (n->listener.cache_changed == NULL) {
 		return;
 	}

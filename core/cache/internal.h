@@ -608,6 +608,8 @@ void op_synced(struct node *n, struct core_cache_op *op, enum status st);
 /* What the line covers was changed here, or may be changed elsewhere from now on: tell those who
  * watch it. */
 void ops_watched(struct node *n, struct cache_line *l);
+/* Main memory has a write that may have changed the mode or owner of `v`. */
+void ops_attributes_written(struct node *n, const struct value *v);
 /* The operation that has pinned a line may be able to go on. */
 void op_pinned_step(struct node *n, struct core_cache_op *op);
 /* The value's time to live is over, or the session of its maker: remove it if the log agrees.

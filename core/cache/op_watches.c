@@ -91,6 +91,23 @@ static void entry_changed(struct node *n, const struct value *name, bool whole)
 	}
 }
 
+/* Call this for a change of the value that `v` is the first name of. */
+static void entries_changed(struct node *n, const struct value *v, bool whole)
+{
+	entry_changed(n, v, whole);
+	for (const struct value *other = v->rare->further; other != NULL;
+		other = other->rare->further_next) {
+		entry_changed(n, other, false);
+	}
+}
+
+void ops_attributes_written(struct node *n, const struct value *v)
+{
+	if (!v->directory && v->rare->hidden == 0) { /* for a directory, see caches_attr_set() */
+		entries_changed(n, v, false);
+	}
+}
+
 void caches_name_changed(struct node *n, const struct value *name, bool gone)
 {
 	const struct value *v =
@@ -101,11 +118,7 @@ void caches_name_changed(struct node *n, const struct value *name, bool gone)
 	if (!gone && v->rare->hidden == 0) {
 		losses_name_shown(n, name);
 	}
-	entry_changed(n, v, moved);
-	for (const struct value *other = v->rare->further; other != NULL;
-		other = other->rare->further_next) {
-		entry_changed(n, other, false);
-	}
+	entries_changed(n, v, moved);
 	if (!written && n->caches->steps != NULL) {
 		core_watches_wake(&n->caches->steps, cache_key_of(name));
 	}
@@ -119,6 +132,7 @@ void caches_attr_set(struct node *n, const Wire__ValueSetAttr *w)
 	if (dir != NULL && dir->dir != NULL &&
 		(w->set & (CORE_CACHE_SET_MODE | CORE_CACHE_SET_UID | CORE_CACHE_SET_GID)) != 0) {
 		entry_changed(n, dir, true);
+		core_watches_wake(&n->caches->trees, dir->file);
 	}
 }
 

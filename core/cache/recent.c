@@ -42,7 +42,7 @@ void recent_forget(struct node *n)
 	free(TAKE(n->caches->recent));
 }
 
-/* false: the name is in the listing of `top`, and what is below it is unknown. */
+/* false: the name is that of `top` or in its listing, and what is below it is unknown. */
 static bool visit(const struct node *n, uint64_t top, const struct recent_name *r,
 	const struct core_cache_visitor *visitor)
 {
@@ -52,6 +52,9 @@ static bool visit(const struct node *n, uint64_t top, const struct recent_name *
 	struct core_cache_entry e = {.file = 0};
 	size_t up = 0, len = 0;
 
+	if (r->whole && state_value_named(n->state, r->dir, name) == state_value(n->state, top)) {
+		return false;
+	}
 	for (; dirs[up] != NULL && dirs[up]->file != top && up + 1 < ARRAY_SIZE(dirs); up++) {
 		dirs[up + 1] = dirs[up]->dir;
 	}

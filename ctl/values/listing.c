@@ -17,6 +17,9 @@ struct entry {
 	char *name;        /* owned: the path from the listed directory on */
 	uint64_t version;  /* 0: the name is gone */
 	uint64_t reported; /* the version at the last listing_forget_changes() */
+	uint64_t access;   /* a hash of that field; 0: not known, as an older node has none */
+	uint64_t access_changes;
+	bool has_new_access; /* since the last listing_forget_changes() */
 	struct entry *dir, *children;
 	struct entry *prev, *next;                 /* dir->children, unless the name is gone */
 	struct entry *touched_prev, *touched_next; /* listing->touched; NULL: not on it */
@@ -26,9 +29,10 @@ struct entry {
 struct listing {
 	struct entry top;
 	struct entry *by_name; /* uthash; owned */
-	struct entry *touched; /* utlist: those whose `version` was set after `reported` */
+	struct entry *touched; /* utlist: those that may have changed since `reported` */
 	uint64_t hash;
-	char *cursor; /* owned; NULL: none */
+	uint64_t access_changes; /* the sum over the names that are not gone */
+	char *cursor;            /* owned; NULL: none */
 };
 
 struct listing *listing_new(void)
@@ -41,14 +45,21 @@ static uint64_t hash_of(const struct entry *e)
 	return e->version != 0 ? XXH3_64bits_withSeed(e->name, strlen(e->name), e->version) : 0;
 }
 
-static void set_version(struct listing *l, struct entry *e, uint64_t version)
+static void touch(struct listing *l, struct entry *e)
 {
-	l->hash -= hash_of(e);
-	e->version = version;
-	l->hash += hash_of(e);
 	if (e->touched_prev == NULL) {
 		DL_APPEND2(l->touched, e, touched_prev, touched_next);
 	}
+}
+
+static void set_version(struct listing *l, struct entry *e, uint64_t version)
+{
+	l->hash -= hash_of(e);
+	l->access_changes -= e->version != 0 ? e->access_changes : 0;
+	e->version = version;
+	l->hash += hash_of(e);
+	l->access_changes += e->version != 0 ? e->access_changes : 0;
+	touch(l, e);
 }
 
 static void remove_below(struct listing *l, struct entry *dir)
@@ -93,6 +104,23 @@ static void put(struct listing *l, const char *name, uint64_t version)
 	}
 }
 
+static void put_access(struct listing *l, const char *name, const char *text)
+{
+	struct entry *e = find(l, name, strlen(name));
+	const uint64_t access = XXH3_64bits(text, strlen(text)) | 1;
+
+	if (e == NULL || e->version == 0 || text[0] == '\0') {
+		return;
+	}
+	if (e->access != 0 && e->access != access) {
+		e->access_changes++;
+		l->access_changes++;
+		e->has_new_access = true;
+		touch(l, e);
+	}
+	e->access = access;
+}
+
 void listing_update(struct listing *l, const cJSON *answer)
 {
 	const cJSON *entries = cJSON_GetObjectItemCaseSensitive(answer, "entries"), *entry;
@@ -103,6 +131,7 @@ void listing_update(struct listing *l, const cJSON *answer)
 	cJSON_ArrayForEach(entry, entries)
 	{
 		put(l, ctl_text(entry, "name"), strtoull(ctl_text(entry, "version"), NULL, 10));
+		put_access(l, ctl_text(entry, "name"), ctl_text(entry, "access"));
 	}
 	free(l->cursor);
 	l->cursor = xstrdup(ctl_text(answer, "cursor"));
@@ -116,6 +145,11 @@ const char *listing_cursor(const struct listing *l)
 uint64_t listing_version(const struct listing *l)
 {
 	return l->hash | 1;
+}
+
+uint64_t listing_access_changes(const struct listing *l)
+{
+	return l->access_changes;
 }
 
 static int by_name(const struct entry *a, const struct entry *b)
@@ -143,7 +177,7 @@ char *listing_changes(struct listing *l, bool json)
 	NEED_MEMORY(out != NULL);
 	DL_SORT2(l->touched, by_name, touched_prev, touched_next);
 	for (struct entry *e = l->touched; e != NULL; e = e->touched_next) {
-		if (e->version != e->reported) {
+		if (e->version != e->reported || (e->version != 0 && e->has_new_access)) {
 			print(out, e, json);
 			e->reported =
 				UINT64_MAX; /* until it is forgotten, even if it changes back */
@@ -159,6 +193,7 @@ void listing_forget_changes(struct listing *l)
 		l->touched = e->touched_next;
 		e->touched_prev = NULL;
 		e->reported = e->version;
+		e->has_new_access = false;
 		if (e->version == 0) {
 			HASH_DEL(l->by_name, e);
 			free(e->name);

@@ -18,6 +18,8 @@ void listing_update(struct listing *l, const cJSON *answer);
 const char *listing_cursor(const struct listing *l);
 /* The same as a node gives for the whole listing. */
 uint64_t listing_version(const struct listing *l);
+/* Differs after a name that is still there has got a new mode or owner. */
+uint64_t listing_access_changes(const struct listing *l);
 /* Returns a line for each name that was made, changed or removed since the changes were last
  * forgotten, in the order of the alphabet; the caller frees the text. */
 char *listing_changes(struct listing *l, bool json);

@@ -1,6 +1,6 @@
 /*
  * watch.c - coordctl watch: prints a value, or runs a command, each time the value has changed; the
- * same for the names of what has changed in a directory.
+ * same for the names of what has changed in a directory. A new mode or owner is a change.
  *
  * Each request names the version that was seen last, or for a directory the last cursor, and the
  * node answers when there is news. So no change is missed while a command runs or the node
@@ -35,6 +35,8 @@ struct sight {
 	struct answer answer;
 	bool directory;
 	char version[24]; /* "0": there is nothing */
+	char access[32];  /* the key's own mode and owner; empty: none, or the node is too old */
+	uint64_t access_changes; /* of the names below it */
 };
 
 struct watch {
@@ -43,7 +45,9 @@ struct watch {
 	const struct ctl *ctl;
 	char **command;          /* NULL: print */
 	struct listing *listing; /* as of the last look; empty unless the key is a directory */
-	bool has_read;           /* a look has found the key, or found it missing */
+	bool names_directory;    /* the key was written with a slash at its end */
+	bool told_no_directory;
+	bool has_read; /* a look has found the key, or found it missing */
 };
 
 /* --- asking ---------------------------------------------------------------------------- */
@@ -59,6 +63,11 @@ static struct call call_of(
 		.needs_contact = true};
 
 	(void)cJSON_AddTrueToObject(call.body, directory ? "recursive" : "follow");
+	if (directory) {
+		(void)cJSON_AddTrueToObject(call.body, "details");
+	} else {
+		(void)body_add(call.body, "not_access", since != NULL ? since->access : "");
+	}
 	if (since != NULL) {
 		(void)cJSON_AddStringToObject(call.body, "not_version", since->version);
 		call.wait_until_ms = call_in(wait_ms);
@@ -145,13 +154,18 @@ static struct sight look(struct watch *w, const struct sight *since, uint64_t wa
 	if (s.version[0] == '\0') {
 		(void)snprintf(
 			s.version, sizeof s.version, "%" PRIu64, listing_version(w->listing));
+		s.access_changes = listing_access_changes(w->listing);
 	}
+	(void)snprintf(s.access, sizeof s.access, "%s", ctl_text(s.answer.json, "access"));
 	return s;
 }
 
 static bool differ(const struct sight *a, const struct sight *b)
 {
-	return strcmp(a->version, b->version) != 0;
+	const bool knows_access = a->access[0] != '\0' && b->access[0] != '\0';
+
+	return strcmp(a->version, b->version) != 0 || a->access_changes != b->access_changes ||
+	       (knows_access && strcmp(a->access, b->access) != 0);
 }
 
 static bool is_blank(const struct sight *s)
@@ -180,6 +194,28 @@ static void settle(struct watch *w, struct sight *s)
 }
 
 /* --- telling --------------------------------------------------------------------------- */
+
+/* A mistyped directory would otherwise look like one in which nothing changes. */
+static void tell_no_directory(struct watch *w, const struct sight *s)
+{
+	const char *end = w->names_directory ? strchr(w->key, '\0') : strrchr(w->key, '/');
+	CLEANUP(freep) char *directory = NULL;
+	CLEANUP(answer_fini) struct answer a = {0};
+
+	if (s->answer.status == 200 || w->told_no_directory || end == NULL) {
+		return;
+	}
+	directory = xstrdup(w->key);
+	directory[end - w->key] = '\0';
+	a = ask_for_value(w, directory, NULL, 0);
+	if (answer_says(&a, status_name(ST_NOT_FOUND))) {
+		w->told_no_directory = true;
+		(void)fprintf(stderr,
+			"coordctl: the directory " PREFIX
+			"%s does not exist; the watch waits for it\n",
+			directory);
+	}
+}
 
 static void print_value(
 	const struct watch *w, const struct answer *a, const char *value, size_t len)
@@ -269,7 +305,7 @@ static int tell(const struct watch *w, const struct sight *now, bool listed)
 
 /* The key may be written as a path from the mount point, unless there is a directory cache/cache.
  */
-static const char *key_of(const struct watch *w, char *text)
+static const char *key_of(struct watch *w, char *text)
 {
 	const size_t len = strlen(text);
 	bool prefixed = strncmp(text, PREFIX, strlen(PREFIX)) == 0;
@@ -285,6 +321,7 @@ static const char *key_of(const struct watch *w, char *text)
 	}
 	if (len > 1 && text[len - 1] == '/') {
 		text[len - 1] = '\0';
+		w->names_directory = true;
 	}
 	return prefixed ? text + MIN(strlen(PREFIX), strlen(text)) : text;
 }
@@ -299,6 +336,7 @@ int ctl_watch(const struct ctl *ctl)
 	w.command = ctl->operands[1] != NULL ? ctl->operands + 1 : NULL;
 	if (!ctl->current) {
 		told = look(&w, NULL, 0);
+		tell_no_directory(&w, &told);
 	}
 	for (bool listed = told.directory;;) {
 		struct sight now;
@@ -311,6 +349,7 @@ int ctl_watch(const struct ctl *ctl)
 		if (differ(&now, &told)) {
 			settle(&w, &now);
 		}
+		tell_no_directory(&w, &now);
 		listed = now.directory || (listed && now.answer.status != 200);
 		if (ctl->skip_empty && !listed && is_blank(&now)) {
 			retry_at_ms = 0;

@@ -95,6 +95,8 @@ good_requests_are_answered_as_it_says() {
 		["POST", "/cache/replace", 409, "{\"key\":\"a\",\"value\":\"x\"}"]
 		["POST", "/cache/add", 409, "{\"key\":\"a/b\"}"]
 		["POST", "/cache/read", 200, "{\"key\":\"a/b\"}"]
+		["POST", "/cache/read", 200, "{\"key\":\"a/b\",\"not_access\":\"\"}"]
+		["POST", "/cache/list", 200, "{\"key\":\"a\",\"details\":true}"]
 		["POST", "/cache/read", 409, "{\"key\":\"a\"}"]
 		["POST", "/cache/read", 404, "{\"key\":\"none\"}"]
 		["POST", "/cache/list", 200, "{\"recursive\":true}"]
@@ -135,7 +137,7 @@ bad_requests_are_refused_as_it_says() {
 	# The second node has its own quota, of 0 bytes.
 	large=$(head -c 3000 /dev/zero | tr '\0' x)
 	each POST 507 "{\"queue_name\":\"q\",\"message\":\"$large\"}" '{}' /queue/push | ask $((port + 16))
-	each POST 507 "{\"key\":\"large\",\"value\":\"$large\",\"client_id\":\"c\"}" '{}' /cache/{write,hold} | ask $((port + 16))
+	each POST 507 "{\"key\":\"large\",\"value\":\"$large\",\"client_id\":\"c\"}" '{}' /cache/{write,replace,hold} | ask $((port + 16))
 	setfattr -n user.coordfs.max_depth -v 1 "$(mnt 1)/queues/q"
 	each POST 409 '{"queue_name":"q","message":"x"}' '{}' /queue/push | ask $((port + 16))
 }

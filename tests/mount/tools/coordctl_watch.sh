@@ -21,7 +21,7 @@ a_name_that_is_made_again_is_not_seen_empty() {
 	sees "[old]"
 	echo new >new
 	began=$(now_ms)
-	install -m 644 new "$cache/conf"
+	install -m 600 new "$cache/conf" # the mode that it begins with: another one is a further change
 	since_then "$began" 400
 	sees "[old] [new]"
 	rm "$cache/conf"
@@ -81,6 +81,48 @@ a_refusal_of_the_directory_repeats_no_name() {
 	wait_until 10 has_said 1
 	chmod 755 "$cache/closed"
 	sees "a b"
+}
+
+a_new_mode_or_owner_is_a_change() {
+	local node key change runs
+	local -a changes=("chmod 600 v" "chmod 640 ../link")
+	[ "$(id -u)" != 0 ] || changes+=("chown 1234 v" "chgrp 5678 v")
+	for node in 1 2; do
+		for key in v ""; do
+			ctl put "modes/$node$key/in/v" x
+			ln "$cache/modes/$node$key/in/v" "$cache/modes/$node$key/link"
+			watching "modes/$node$key/in/$key" -- sh -c 'echo "[$(cat)]"'
+			runs=$([ -z "$key" ] && echo "[v]" || echo "[x]")
+			sees "$runs"
+			for change in "${changes[@]}"; do
+				env -C "$(mnt $node)/cache/modes/$node$key/in" sh -c "$change"
+				runs+=" ${runs:0:3}"
+				sees "$runs"
+			done
+			if [ -z "$key" ]; then
+				chmod 750 "$(mnt $node)/cache/modes/$node/in"
+				sees "$runs []"
+			fi
+			kill $!
+		done
+	done
+}
+
+a_missing_directory_is_named_once() {
+	local key n
+	for key in absent/ absent/v; do
+		watching "$key" -- echo ran
+		wait_until 10 grep 'cache/absent does not exist' said
+		for n in "ran" "ran ran ran"; do
+			ctl put staged/v x
+			mv "$cache"/{staged,absent}
+			sees "$n"
+			mv "$cache"/{absent,staged}
+			sees "$n ran"
+		done
+		expect_equal 1 "$(wc -l <said)" "messages"
+		kill $!
+	done
 }
 
 a_directory_is_watched() {
@@ -251,6 +293,8 @@ run_cases \
 	links_are_followed \
 	a_refusal_of_the_value_ends_no_watch \
 	a_refusal_of_the_directory_repeats_no_name \
+	a_new_mode_or_owner_is_a_change \
+	a_missing_directory_is_named_once \
 	a_directory_is_watched \
 	no_last_state_of_a_tree_is_missed \
 	a_large_directory_is_watched \
