@@ -366,6 +366,15 @@ bool api_lock_name(struct http_request *r, const struct fields *f, struct core_n
 	return true;
 }
 
+bool api_is_value_lock(const struct field *lock_id)
+{
+	const char *id = lock_id->text;
+
+	return strncmp(id, CORE_LOCK_PATH_PREFIX, strlen(CORE_LOCK_PATH_PREFIX)) == 0 ||
+	       (lock_id->len == CORE_CACHE_LOCK_NAME_LEN && id[0] == '/' &&
+		       strspn(id + 1, "0123456789abcdef") == lock_id->len - 1);
+}
+
 /* Accepts the dead letters of a queue too. */
 bool api_queue_name(struct http_request *r, const struct fields *f, struct core_name *ret_name)
 {

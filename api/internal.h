@@ -214,6 +214,8 @@ bool api_fields(struct api *a, struct http_request *r, struct fields *ret_fields
 /* Read "lock_id", "queue_name". */
 bool api_lock_name(struct http_request *r, const struct fields *f, struct core_name *ret_name);
 bool api_queue_name(struct http_request *r, const struct fields *f, struct core_name *ret_name);
+/* Does the "lock_id" mean the lock on a value: "cache/KEY", or that lock's name in reports? */
+bool api_is_value_lock(const struct field *lock_id);
 /* Does the queue have the dead letters of another? */
 bool api_queue_is_dead(struct core_name queue);
 /* Read "key": a path below cache/. */
@@ -468,8 +470,9 @@ api_handler api_cache_list;
 /* A key without symbolic links. */
 struct api_resolved {
 	char text[API_PATH_MAX];
-	size_t len;   /* 0: the root */
-	uint64_t dir; /* the directory that it names; 0: it names none */
+	size_t len;     /* 0: the root */
+	uint64_t dir;   /* the directory that it names; 0: it names none */
+	uint64_t value; /* the same for a value */
 };
 
 /* Follow the links in a key, as far as it exists and as this node knows them. Refuses the request

@@ -58,6 +58,7 @@ static bool start_again(struct resolution *s, const char *middle)
 	memcpy(s->rest, key, (size_t)len + 1);
 	s->at = s->path->len = 0;
 	s->path->dir = CORE_CACHE_ROOT;
+	s->path->value = 0;
 	return true;
 }
 
@@ -117,6 +118,7 @@ static bool go_down(struct resolution *s, struct core_name name)
 	memcpy(p->text + p->len, name.bytes, name.len);
 	p->len += name.len;
 	p->dir = info.directory ? info.file : 0;
+	p->value = info.directory ? 0 : info.file;
 	return true;
 }
 
@@ -127,6 +129,7 @@ static bool resolve(struct resolution *s, struct core_name key)
 	(void)snprintf(s->rest, sizeof s->rest, "%.*s", (int)key.len, (const char *)key.bytes);
 	s->path->len = 0;
 	s->path->dir = CORE_CACHE_ROOT;
+	s->path->value = 0;
 	while (ok && s->rest[s->at] != '\0') {
 		const char *name = s->rest + s->at;
 		const size_t len = strcspn(name, "/");

@@ -22,18 +22,73 @@ static void answer_break(struct http_request *r, enum status st)
 	}
 }
 
-void api_lock_break(struct api *a, struct http_request *r, const struct fields *f)
-{
-	struct core_name name;
-	const struct locks_port port = {a->o.core, &a->dues, a->o.begin, a->o.ctx, answer_break};
+/* The lock that a request is about, and the right that it takes to break it. */
+struct target {
+	struct core_name name; /* points into the request, or to `of_value` */
+	char of_value[CORE_CACHE_LOCK_NAME_LEN];
+	struct access need;
+};
 
-	if (!api_lock_name(r, f, &name) || !api_is_operator(a, r)) {
+/* Refuses the request if it returns false. A key without a value gives a lock that nobody holds.
+ * The lock of a removed value has no key, and takes the right to all of cache/. */
+static bool find_target(
+	struct api *a, struct http_request *r, const struct fields *f, struct target *ret_target)
+{
+	const struct field *id = fields_get(f, "lock_id");
+	const size_t skip = strlen(CORE_LOCK_PATH_PREFIX);
+	struct api_resolved key;
+
+	if (!api_is_value_lock(id)) {
+		if (!api_lock_name(r, f, &ret_target->name)) {
+			return false;
+		}
+		(void)access_set(&ret_target->need, VERB_WRITE, FOLDER_LOCKS, ret_target->name);
+	} else if (id->text[0] == '/') {
+		const struct core_name name = {id->text, id->len};
+		const struct core_lock_path path = core_lock_path(a->o.core, name);
+		const char *rest = path.text[0] != '\0' ? path.text + skip : "";
+
+		ret_target->name = name;
+		(void)access_set(&ret_target->need, VERB_WRITE, FOLDER_CACHE,
+			(struct core_name){rest, strlen(rest)});
+	} else {
+		if (!api_resolve(a, r, (struct core_name){id->text + skip, id->len - skip}, &key)) {
+			return false;
+		}
+		core_cache_lock_name(key.value, ret_target->of_value);
+		ret_target->name =
+			(struct core_name){ret_target->of_value, CORE_CACHE_LOCK_NAME_LEN};
+		(void)access_set(&ret_target->need, VERB_WRITE, FOLDER_CACHE,
+			(struct core_name){key.text, key.len});
+	}
+	return true;
+}
+
+/* api_answer_fn */
+static void break_lock(struct api *a, struct http_request *r, const struct fields *f)
+{
+	const struct locks_port port = {a->o.core, &a->dues, a->o.begin, a->o.ctx, answer_break};
+	struct target t;
+
+	if (!find_target(a, r, f, &t) || !api_is_operator(a, r) ||
+		!api_rules_allow(a, r, VERB_WRITE, t.need.folder,
+			(struct core_name){t.need.name, t.need.len})) {
 		return;
 	}
 	if (api_token(a, r) != NULL) {
-		core_report_break(a->o.core, api_token(a, r)->name, name);
+		core_report_break(a->o.core, api_token(a, r)->name, t.name);
 	}
-	locks_http_break(&port, r, name, fields_value(f, "token"), api_user(a, r).uid);
+	http_unrepeatable(r); /* a second break would hit the next holder */
+	locks_http_break(&port, r, t.name, fields_value(f, "token"), api_user(a, r).uid);
+}
+
+void api_lock_break(struct api *a, struct http_request *r, const struct fields *f)
+{
+	if (api_is_value_lock(fields_get(f, "lock_id"))) {
+		api_catch_up(a, r, f, break_lock); /* the key may be another value's by now */
+	} else {
+		break_lock(a, r, f);
+	}
 }
 
 /* May the caller break this lock, or manage this queue? The dashboard asks before it offers that.
@@ -42,25 +97,26 @@ void api_writable(struct api *a, struct http_request *r, const struct fields *f)
 {
 	const struct core_token *token = api_token(a, r);
 	struct core_queue_info q;
-	struct core_name name;
-	struct access need;
+	struct target t;
 	struct json j;
 	bool lock, may;
 
 	lock = fields_get(f, "lock_id") != NULL;
-	if (!(lock ? api_lock_name : api_queue_name)(r, f, &name)) {
+	if (lock ? !find_target(a, r, f, &t) : !api_queue_name(r, f, &t.name)) {
 		return;
 	}
-	(void)access_set(&need, VERB_WRITE, lock ? FOLDER_LOCKS : FOLDER_QUEUES, name);
+	if (!lock) {
+		(void)access_set(&t.need, VERB_WRITE, FOLDER_QUEUES, t.name);
+	}
 	may = lock ? api_is_privileged(api_user(a, r))
-		   : core_queue_find(a->o.core, name, &q) &&
+		   : core_queue_find(a->o.core, t.name, &q) &&
 			      api_may(a, r, (struct api_owner){q.attr.uid, q.attr.gid}, q.attr.mode,
 				      06);
 	j = api_begin();
 	json_bool(&j, "writable",
 		may && api_role(a, r) >= ROLE_ADMIN &&
-			rights_allow(token != NULL ? &token->rights : NULL, &need) &&
-			rights_allow(core_rights(a->o.core), &need));
+			rights_allow(token != NULL ? &token->rights : NULL, &t.need) &&
+			rights_allow(core_rights(a->o.core), &t.need));
 	api_answer(r, &j);
 }
 

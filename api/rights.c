@@ -171,6 +171,9 @@ static bool allows_field(struct api *a, struct http_request *r, enum verb verb, 
 	if (name == NULL || name->kind != FIELD_TEXT) {
 		return true;
 	}
+	if (strcmp(http_path(r), "/lock/break") == 0 && api_is_value_lock(name)) {
+		return true; /* the handler finds the value, and checks the right to it */
+	}
 	text = (struct core_name){name->text, name->len};
 	if (api_route(r)->for_sender && may_push(a, r, text)) {
 		return true;

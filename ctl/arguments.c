@@ -11,6 +11,7 @@
 #include <stdio.h>
 
 #include "common/spelling.h"
+#include "include/coordfs/cache.h"
 #include "ctl/cluster/explain.h"
 #include "ctl/http/client.h"
 
@@ -327,8 +328,16 @@ static void check_messages(const struct command *c, char **messages)
 /* The node would speak of an empty name, or of a slash. The status is that of its refusal. */
 static void refuse_path(const struct command *c, const char *name)
 {
-	const char *slash = strrchr(name, '/');
+	const char *slash = strrchr(name, '/'), *value = strstr(name, "/cache/");
 
+	if (c->run == ctl_lock_break && slash == name && strlen(name) == CORE_CACHE_LOCK_NAME_LEN &&
+		name[1] == '0') {
+		return; /* a lock on a value that has no key to show */
+	}
+	if (c->run == ctl_lock_break && value != NULL && strchr("/.", name[0]) != NULL) {
+		ctl_fail(CTL_FAILED, "%s: NAME: '%s' is a path: give only %s", c->name, name,
+			value + 1);
+	}
 	if (name[0] == '/' || strncmp(name, "./", 2) == 0 || strncmp(name, "../", 3) == 0) {
 		ctl_fail(CTL_FAILED, "%s: NAME: '%s' is a path: give only the name of the %s%s%s",
 			c->name, name, c->names == NAMES_LOCK ? "lock" : "queue",
@@ -364,8 +373,9 @@ static bool is_printable(const char *name)
 	return *name == '\0';
 }
 
-static void offer_names(const struct ctl *ctl, bool of_locks, const char *begun)
+static void offer_names(const struct ctl *ctl, const struct command *command, const char *begun)
 {
+	const bool of_locks = command->names == NAMES_LOCK;
 	struct client *c = client_new(ctl->socket != NULL ? ctl->socket : ctl_find_socket(ctl));
 	struct answer a = {0};
 	const cJSON *row;
@@ -376,8 +386,11 @@ static void offer_names(const struct ctl *ctl, bool of_locks, const char *begun)
 	cJSON_ArrayForEach(
 		row, cJSON_GetObjectItemCaseSensitive(a.json, of_locks ? "locks" : "queues"))
 	{
-		if (is_printable(ctl_text(row, "name"))) {
-			cli_offer(begun, "", ctl_text(row, "name"), "");
+		const bool is_of_value = ctl_text(row, "name")[0] == '/';
+
+		if (is_printable(ctl_shown_name(row)) &&
+			(!is_of_value || command->run == ctl_lock_break)) {
+			cli_offer(begun, "", ctl_shown_name(row), "");
 		}
 	}
 	answer_fini(&a);
@@ -408,6 +421,6 @@ void arguments_complete(char **words, struct ctl *ctl)
 	} else if (a.n_operands == 0 && c->names == NAMES_MESSAGE) {
 		explain_offer(begun);
 	} else if (a.n_operands == 0 && c->names != NAMES_NONE) {
-		offer_names(ctl, c->names == NAMES_LOCK, begun);
+		offer_names(ctl, c, begun);
 	}
 }

@@ -384,7 +384,7 @@ const struct command commands[] = {
 	{"lock release", "[NAME]", "release the lock of a lease, or end the whole lease",
 		ctl_lock_release, lock_release_options, NAMES_LOCK},
 	{"lock runs", "", "list the last run of each job of --once-per", ctl_lock_runs},
-	{"lock break", "NAME", "take the lock away from all its holders",
+	{"lock break", "NAME", "take a lock, or that on the value cache/KEY, away from all its holders",
 		ctl_lock_break, lock_break_options, NAMES_LOCK},
 	{"lock read", "NAME", "print the value of a lock", ctl_lock_read, NULL, NAMES_LOCK},
 	{"lock write", "[VALUE]", "within 'lock run': set the lock's value to VALUE, or to standard input",

@@ -121,6 +121,8 @@ const char *ctl_key(const struct ctl *ctl);
 double ctl_number(const cJSON *of, const char *field);
 const char *ctl_text(const cJSON *of, const char *field);
 bool ctl_is(const cJSON *of, const char *field);
+/* What people call the subject of a row: the "path" of a lock on a value, or else the "name". */
+const char *ctl_shown_name(const cJSON *row);
 /* Use this to print what may contain the number of a client: cJSON would round its 16 digits, and
  * add an exponent. The caller frees the text. */
 char *ctl_json(const cJSON *json);

@@ -44,6 +44,11 @@ const char *ctl_text(const cJSON *of, const char *field)
 	return value != NULL ? value : "";
 }
 
+const char *ctl_shown_name(const cJSON *row)
+{
+	return ctl_text(row, cJSON_HasObjectItem(row, "path") ? "path" : "name");
+}
+
 bool ctl_is(const cJSON *of, const char *field)
 {
 	return cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(of, field));

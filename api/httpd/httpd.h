@@ -107,6 +107,8 @@ void httpd_adopt(struct httpd *h, const struct http_connection *c);
 /* Until it is answered, the request has had no effect that a repetition would double: the next
  * process may be asked again. With TLS, its connection is closed instead. */
 void http_repeatable(struct http_request *r);
+/* That ends here: the request is about to have such an effect. */
+void http_unrepeatable(struct http_request *r);
 /* The request does not keep the next process from taking over, and its connection is closed then.
  */
 void http_left_behind(struct http_request *r);

@@ -28,6 +28,11 @@ void http_repeatable(struct http_request *r)
 	r->repeatable = true;
 }
 
+void http_unrepeatable(struct http_request *r)
+{
+	r->repeatable = false;
+}
+
 void http_left_behind(struct http_request *r)
 {
 	r->conn->left_behind = true;

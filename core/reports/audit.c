@@ -10,20 +10,29 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "core/reports/keys.h"
+
 static void log_line(struct node *n, const struct audit *a, const struct audit_budget *b)
 {
 	char name[TRACE_NAME_BYTES(RIGHTS_TEXT_BYTES)], host[TRACE_NAME_BYTES(STATE_HOST_MAX)];
 	const char *machine = state_member_host(n->state, a->node);
-	char purged[64] = "";
+	char more[sizeof " path=" + sizeof name] = "";
 
 	if (a->only != NULL) {
-		(void)snprintf(purged, sizeof purged, " messages=%" PRIu64 " only=%s", a->messages,
-			a->only);
+		(void)snprintf(
+			more, sizeof more, " messages=%" PRIu64 " only=%s", a->messages, a->only);
+	} else if (a->of_lock) {
+		const struct core_lock_path path = key_of_lock(n->state, a->name, true);
+
+		if (path.text[0] != '\0') {
+			(void)snprintf(more, sizeof more, " path=%s",
+				trace_name(name, path.text, strnlen(path.text, RIGHTS_TEXT_BYTES)));
+		}
 	}
 	TRACE(&n->o.raft.trace, TRACE_INFO, a->event,
 		"%s=%s%s node=%" PRIu64 " host=%s token=\"%s\" left_out=%" PRIu64, a->field,
-		trace_name(name, a->name.bytes, MIN(a->name.len, RIGHTS_TEXT_BYTES)), purged,
-		a->node, trace_name(host, machine, strlen(machine)), a->token, b->left_out);
+		trace_name(name, a->name.bytes, MIN(a->name.len, RIGHTS_TEXT_BYTES)), more, a->node,
+		trace_name(host, machine, strlen(machine)), a->token, b->left_out);
 }
 
 bool audit_log(struct node *n, struct audit_budget *b, const struct audit *a)
@@ -48,6 +57,9 @@ bool audit_report(struct node *n, struct events *e, struct audit_budget *b, cons
 	j = events_begin(e, a->unix_ms, a->event);
 	if (!a->is_private) {
 		json_bytes(j, a->field, a->name.bytes, a->name.len);
+	}
+	if (a->of_lock) {
+		key_add_lock_path(j, n->state, a->name, false);
 	}
 	if (a->only != NULL) {
 		json_u64(j, "messages", a->messages);

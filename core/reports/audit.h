@@ -18,6 +18,7 @@ struct audit {
 	uint64_t unix_ms;
 	const char *only;  /* of a purge: the kind of its messages; else NULL */
 	uint64_t messages; /* of a purge */
+	bool of_lock;      /* `name` is that of a lock, which may have a path */
 };
 
 /* Write a line to the log. Returns false if the budget is spent. */

@@ -20,12 +20,12 @@ struct event {
 	uint64_t node;
 	uint64_t token;
 	size_t name_len;
+	size_t path_len;
 	size_t host_len;
 	size_t pod_len;
 
 	size_t len;
-	char bytes[]; /* the whole line, or the names of the lock, the host, the pod and the holder
-		       */
+	char bytes[]; /* the whole line, or the lock's name and path, the host, pod and holder */
 };
 
 struct core_events {
@@ -154,7 +154,7 @@ const char *events_claim_kind(const struct claim *c)
 }
 
 void events_lock(struct events *e, uint64_t unix_ms, enum event_kind kind, uint64_t node,
-	const char *host, const struct lock *l, const struct claim *c)
+	const char *host, const struct lock *l, const char *path, const struct claim *c)
 {
 	struct lease_label room;
 	const char *command = lease_label_or_command(c, &room);
@@ -162,19 +162,23 @@ void events_lock(struct events *e, uint64_t unix_ms, enum event_kind kind, uint6
 	size_t host_len = strlen(host);
 	const char *pod = c->pod != NULL ? c->pod : "";
 	size_t pod_len = strlen(pod);
+	size_t path_len = strlen(path);
+	size_t host_at = l->name_len + path_len;
 	struct event *ev;
 
 	if (!events_watched(e)) {
 		return;
 	}
-	ev = event_new(e, unix_ms, kind, l->name_len + host_len + pod_len + command_len);
+	ev = event_new(e, unix_ms, kind, host_at + host_len + pod_len + command_len);
 	ev->name_len = l->name_len;
+	ev->path_len = path_len;
 	ev->host_len = host_len;
 	ev->pod_len = pod_len;
 	memcpy(ev->bytes, l->name, l->name_len);
-	memcpy(ev->bytes + l->name_len, host, host_len);
-	memcpy(ev->bytes + l->name_len + host_len, pod, pod_len);
-	memcpy(ev->bytes + l->name_len + host_len + pod_len, command, command_len);
+	memcpy(ev->bytes + l->name_len, path, path_len);
+	memcpy(ev->bytes + host_at, host, host_len);
+	memcpy(ev->bytes + host_at + host_len, pod, pod_len);
+	memcpy(ev->bytes + host_at + host_len + pod_len, command, command_len);
 	ev->shared = c->shared;
 	ev->claim = events_claim_kind(c);
 	ev->range = claim_range(c);
@@ -281,7 +285,8 @@ void events_add_token(struct json *j, uint64_t token)
 
 static void write_event(struct json *line, const struct event *ev)
 {
-	const size_t pod_at = ev->name_len + ev->host_len, command_at = pod_at + ev->pod_len;
+	const size_t host_at = ev->name_len + ev->path_len;
+	const size_t pod_at = host_at + ev->host_len, command_at = pod_at + ev->pod_len;
 
 	if (ev->kind == EVENT_TEXT) {
 		line->text.len = 0;
@@ -290,6 +295,9 @@ static void write_event(struct json *line, const struct event *ev)
 	}
 	line_begin(line, ev->n, ev->unix_ms, kind_name(ev->kind));
 	json_bytes(line, "lock", ev->bytes, ev->name_len);
+	if (ev->path_len > 0) {
+		json_bytes(line, "path", ev->bytes + ev->name_len, ev->path_len);
+	}
 	json_string(line, "mode", ev->shared ? "shared" : "exclusive");
 	json_string(line, "kind", ev->claim);
 	if (strcmp(ev->claim, "fcntl") == 0) {
@@ -298,7 +306,7 @@ static void write_event(struct json *line, const struct event *ev)
 	}
 	json_u64(line, "node", ev->node);
 	if (ev->host_len > 0) {
-		json_bytes(line, "host", ev->bytes + ev->name_len, ev->host_len);
+		json_bytes(line, "host", ev->bytes + host_at, ev->host_len);
 	}
 	if (ev->pod_len > 0) {
 		json_bytes(line, "pod", ev->bytes + pod_at, ev->pod_len);

@@ -78,8 +78,9 @@ static inline bool events_watched(const struct events *e)
 const char *events_claim_kind(const struct claim *c);
 /* Add a fencing token as a number, and as a string for readers that round large numbers. */
 void events_add_token(struct json *j, uint64_t token);
+/* `path`: of a lock on a value, or empty. */
 void events_lock(struct events *e, uint64_t unix_ms, enum event_kind kind, uint64_t node,
-	const char *host, const struct lock *l, const struct claim *c);
+	const char *host, const struct lock *l, const char *path, const struct claim *c);
 
 /* Wake, once, each reader that had found nothing and now has something to read. */
 /* All readers know the events so far. */

@@ -228,6 +228,8 @@ static void report_lock(
 	const struct claim *holders = held == NULL ? NULL : held->holders;
 
 	add_bytes(j, "name", l->name, l->name_len);
+	key_add_lock_path(
+		j, n->state, (struct core_name){l->name, l->name_len}, r->reader->is_operator);
 	json_string(j, "mode", mode_name(held));
 	if (l->file != NULL) {
 		report_file(j, l->file);

@@ -77,13 +77,20 @@ static void put_machine(struct json *j, const struct session *s)
 	}
 }
 
+/* All users read events. */
+static struct core_lock_path public_path(const struct node *n, const struct lock *l)
+{
+	return key_of_lock(n->state, (struct core_name){l->name, l->name_len}, false);
+}
+
 void news_lock(struct node *n, enum event_kind kind, const struct lock *l, const struct claim *c)
 {
 	if (events_watched(&n->news->events)) {
 		const struct session *s = state_claimant(n->state, c->session);
 
 		events_lock(&n->news->events, state_unix_ms(n->state), kind,
-			s == NULL ? 0 : s->node, s == NULL ? "" : s->host, l, c);
+			s == NULL ? 0 : s->node, s == NULL ? "" : s->host, l,
+			public_path(n, l).text, c);
 	}
 }
 
@@ -93,7 +100,7 @@ void news_local(struct node *n, enum event_kind kind, const struct lock *l, cons
 		const struct session *s = state_session_of_node(n->state, n->o.raft.id);
 
 		events_lock(&n->news->events, n->unix_ms, kind, n->o.raft.id,
-			s == NULL ? "" : s->host, l, c);
+			s == NULL ? "" : s->host, l, public_path(n, l).text, c);
 	}
 }
 
@@ -151,8 +158,8 @@ void core_report_break(struct core *c, const char *token, struct core_name lock)
 	struct node *n = node_of_core(c);
 
 	(void)audit_report(n, &n->news->events, &n->news->breaks,
-		&(struct audit){
-			"lock.break_asked", "lock", lock, false, n->o.raft.id, token, n->unix_ms});
+		&(struct audit){"lock.break_asked", "lock", lock, false, n->o.raft.id, token,
+			n->unix_ms, .of_lock = true});
 }
 
 void news_overdue(struct node *n, uint64_t client)
@@ -247,6 +254,7 @@ void news_forced(struct node *n, const struct lock *l, const struct session *by,
 	const char *token = name_of(n->token_of(n, by->node));
 
 	json_bytes(j, "lock", l->name, l->name_len);
+	key_add_lock_path(j, n->state, (struct core_name){l->name, l->name_len}, false);
 	put_machine(j, by);
 	if (token[0] != '\0') {
 		json_string(j, "token_name", token);
@@ -258,7 +266,7 @@ void news_forced(struct node *n, const struct lock *l, const struct session *by,
 	if (!n->o.client && !is_replayed(n)) {
 		(void)audit_log(n, &n->news->breaks,
 			&(struct audit){"lock.forced", "lock", {l->name, l->name_len}, false,
-				by->node, token});
+				by->node, token, .of_lock = true});
 	}
 }
 
@@ -274,6 +282,7 @@ static void tell_wait(const struct node *n, struct json *j, const struct deadloc
 	json_u64(j, "tid", c->task.tid);
 	json_bytes(j, "command", command, strlen(command));
 	json_bytes(j, "lock", c->lock->name, c->lock->name_len);
+	key_add_lock_path(j, n->state, (struct core_name){c->lock->name, c->lock->name_len}, false);
 	json_string(j, "mode", c->shared ? "shared" : "exclusive");
 	json_string(j, "kind", c->record ? "fcntl" : "flock");
 	if (c->record) {

@@ -49,17 +49,26 @@ static void add_worker(cJSON *to, const struct core_worker *w)
 	}
 }
 
-static cJSON *json_of(const struct problem *p, const char *text)
+static cJSON *json_of(const struct node *n, const struct problem *p, const char *text)
 {
 	const struct problem_row *row = problem_row(p->what);
-	CLEANUP(freep) char *advice = advice_for(p);
+	const struct core_lock_path path = key_of_lock(n->state, p->name, false);
+	CLEANUP(freep) char *advice = NULL;
 	cJSON *json = cJSON_CreateObject();
+	struct problem advised = *p;
 
+	if (path.text[0] != '\0') {
+		advised.name = (struct core_name){path.text, strlen(path.text)};
+	}
+	advice = advice_for(&advised);
 	(void)cJSON_AddStringToObject(json, "problem", row->name);
 	(void)cJSON_AddStringToObject(json, "kind", row->kind);
 	(void)cJSON_AddBoolToObject(json, "grave", row->level == PROBLEM_CRITICAL);
 	if (p->name.len > 0) {
 		add_bytes(json, "name", p->name.bytes, p->name.len);
+	}
+	if (path.text[0] != '\0') {
+		add_bytes(json, "path", path.text, strlen(path.text));
 	}
 	(void)cJSON_AddStringToObject(json, "text", text);
 	(void)cJSON_AddStringToObject(json, "advice", advice);
@@ -155,7 +164,7 @@ static void add_entry(const struct node *n, cJSON *list, const struct entry *e)
 	}
 	wire_buf_print(&text, "%s%s", named > 0 ? ", " : "", e->problem->text);
 	wire_buf_append(&text, "", 1);
-	json = json_of(e->problem, (const char *)text.data);
+	json = json_of(n, e->problem, (const char *)text.data);
 	add_hosts(n, json, e->problem, (const char *)text.data);
 	(void)cJSON_AddItemToArray(list, json);
 	wire_buf_fini(&text);

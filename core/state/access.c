@@ -153,14 +153,11 @@ bool access_value(const struct state *s, const struct rights *r, enum verb verb,
 bool access_lock(const struct state *s, const struct rights *r, enum verb verb,
 	struct core_name name, struct access *ret_lacks)
 {
-	char text[CORE_CACHE_LOCK_NAME_LEN + 1] = "";
 	uint64_t file;
 
-	if (r == NULL || name.len != CORE_CACHE_LOCK_NAME_LEN || *(const char *)name.bytes != '/') {
+	if (r == NULL || !core_cache_lock_file(name, &file)) {
 		return may_name(r, verb, FOLDER_LOCKS, name, ret_lacks);
 	}
-	memcpy(text, name.bytes, name.len);
-	file = strtoull(text + 1, NULL, 16);
 	return may_any(r, verb, FOLDER_CACHE, ret_lacks) && file <= s->index &&
 	       access_value(s, r, verb, value_find(s, file), ret_lacks);
 }

@@ -147,7 +147,7 @@ static void print_problem_names(const cJSON *problems)
 /* The caller frees it. */
 static char *title_of(const cJSON *problem)
 {
-	CLEANUP(freep) char *name = table_name(ctl_text(problem, "name"));
+	CLEANUP(freep) char *name = table_name(ctl_shown_name(problem));
 	const char *kind = ctl_text(problem, "kind");
 	char *title = NULL;
 

@@ -204,7 +204,7 @@ static void add_lock(struct table *t, const cJSON *lock)
 		table_add(t, "free");
 	}
 	table_add(t, "%.0f", ctl_number(lock, "n_waiters"));
-	table_add_text(t, ctl_text(lock, "name"));
+	table_add_text(t, ctl_shown_name(lock));
 }
 
 static void print_locks(const cJSON *locks)

@@ -182,10 +182,16 @@ const struct core_task *lock_handle_opener(struct lock_handle *h)
 static void trace_lost(struct fs *fs, const struct lock_handle *h, const struct core_task *holder)
 {
 	char name[TRACE_NAME_BYTES(sizeof(h->inode->key.name))];
+	char shown[TRACE_NAME_BYTES(CORE_NAME_MAX)];
 
 	if (++fs->lock_state->losses.n_locks <= LOSSES_NAMED_MAX) {
-		TRACE(&fs->o.trace, TRACE_WARN, "fs.lost", "lock=%s pid=%" PRIu32,
-			trace_name(name, h->inode->key.name, h->inode->name_len), holder->pid);
+		const struct core_lock_path path =
+			core_lock_path(fs->o.core, lock_inode_name(h->inode));
+		const size_t len = strnlen(path.text, CORE_NAME_MAX);
+
+		TRACE(&fs->o.trace, TRACE_WARN, "fs.lost", "lock=%s pid=%" PRIu32 "%s%s",
+			trace_name(name, h->inode->key.name, h->inode->name_len), holder->pid,
+			len > 0 ? " path=" : "", len > 0 ? trace_name(shown, path.text, len) : "");
 	}
 }
 

@@ -25,6 +25,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdlib.h>
+#include <string.h>
 
 #include "include/coordfs/core.h"
 
@@ -490,6 +492,29 @@ uint64_t core_cache_home(struct core *c, uint64_t file);
  * this name: core_lock() and the like accept it, core_lock_next() does not list it. */
 #define CORE_CACHE_LOCK_NAME_LEN 17
 void core_cache_lock_name(uint64_t file, char ret_name[CORE_CACHE_LOCK_NAME_LEN]);
+
+/* The opposite. false: it is the name of a lock in locks/. */
+static inline bool core_cache_lock_file(struct core_name lock, uint64_t *ret_file)
+{
+	char text[CORE_CACHE_LOCK_NAME_LEN + 1] = "";
+
+	if (lock.len != CORE_CACHE_LOCK_NAME_LEN || *(const char *)lock.bytes != '/') {
+		return false;
+	}
+	memcpy(text, lock.bytes, lock.len);
+	*ret_file = strtoull(text + 1, NULL, 16);
+	return true;
+}
+
+/* What people call such a lock: "cache/KEY", by the value's first name. */
+#define CORE_LOCK_PATH_PREFIX "cache/"
+struct core_lock_path {
+	char text[1024]; /* arbitrary */
+};
+
+/* The text is empty if the lock is no value's, if the value is removed, or if the path is too long.
+ * It may have names from private directories. */
+struct core_lock_path core_lock_path(struct core *c, struct core_name lock);
 
 struct core_cache_usage {
 	uint64_t values; /* with directories */

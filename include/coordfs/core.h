@@ -444,7 +444,7 @@ struct core_report_reader {
 	void *arg;
 	const char
 		*lease_owner; /* as in core_lease_ref: it sees the ids of these leases; or NULL */
-	bool is_operator;     /* it sees the ids of all leases */
+	bool is_operator;     /* it sees the ids of all leases, and private keys */
 };
 
 /* CORE_REPORT_LOCKS, with the messages of only those locks that the reader's token may read. */

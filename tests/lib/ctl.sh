@@ -11,6 +11,16 @@ ctl_on() { coordctl --socket "$cluster/node$1/http.sock" "${@:2}"; } # NODE ARGU
 
 push_id() { ctl --json queue push "$@" | jq -r .id; } # ARGUMENT...
 
+# hold_value NODE KEY: a process, $holder, takes the lock on a value and keeps it.
+hold_value() {
+	rm -f "$work/value-held"
+	# shellcheck disable=SC2016 # the inner shell expands them
+	bash -c 'exec 9<>"$0" && flock 9 && touch "$1" && exec sleep 1000' "$(value "$1" "$2")" "$work/value-held" &
+	# shellcheck disable=SC2034 # for the tests
+	holder=$!
+	wait_until 10 test -e "$work/value-held"
+}
+
 # below PID: prints this process and all its descendants.
 below() {
 	local child

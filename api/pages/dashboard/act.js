@@ -54,12 +54,12 @@ function button(text, label, work, question) {
 
 // --- locks and queues -------------------------------------------------------------------------------
 
-/** @param {{name: string, token_string: string}} lock with the token of its newest holder */
-export function breakButton({name, token_string: token}) {
-	const b = button('Break', `Break the lock ${visible(name)}`, async () => {
+/** @param {{name: string, path?: string, token_string: string}} lock with the token of its newest holder */
+export function breakButton({name, path = name, token_string: token}) {
+	const b = button('Break', `Break the lock ${visible(path)}`, async () => {
 		await askJson('/lock/break', {lock_id: name, token});
 		return {text: 'The lock is free, or has gone to the next waiter.'};
-	}, `Break the lock ${visible(name)}? Its program may go on for a moment while the next one begins.`);
+	}, `Break the lock ${visible(path)}? Its program may go on for a moment while the next one begins.`);
 	b.setAttribute('data-token', token);
 	return b;
 }

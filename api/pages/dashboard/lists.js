@@ -6,7 +6,7 @@ import {$, age, colour, count, el, empty, machine, name, number, sentence, show,
 import {cronLink, queueLink} from './route.js';
 import {rewindTables, showTable} from './table.js';
 
-/** @typedef {{kind: string, grave: boolean, name?: string, text: string, advice: string, worker?: any, hosts?: {node: number, host: string}[]}} Problem */
+/** @typedef {{kind: string, grave: boolean, name?: string, path?: string, text: string, advice: string, worker?: any, hosts?: {node: number, host: string}[]}} Problem */
 
 /** The text that names must contain, in lower case. */
 let find = '';
@@ -41,7 +41,7 @@ const title = (p) => {
 	const job = cronJob(p), copy = p.kind === 'cron job' && /^once-per-cron\.?([^/]*)\/(.*)-\w+@/.exec(p.name || '');
 	if (job) return [`${kind} `, name(job)];
 	if (copy) return ['Crontab ', copy[1] ? [name(copy[1]), ' '] : [], 'on ', name(copy[2])];
-	return p.name == null ? kind : [p.kind === 'dead letters' || p.kind === 'job' ? `${kind} of ` : `${kind} `, name(p.name)];
+	return p.name == null ? kind : [p.kind === 'dead letters' || p.kind === 'job' ? `${kind} of ` : `${kind} `, name(p.path ?? p.name)];
 };
 
 /** @param {Problem} p */
@@ -179,7 +179,7 @@ export function showLocks(report, problems, past) {
 	const isStuck = (/** @type {any} */ l) => stuck.has(l.name) || stuck.has(l.slot?.of);
 	/** @type {any[]} */
 	const used = report.locks.filter((/** @type {any} */ l) => l.n_holders || l.n_waiters || l.mode === 'delegated');
-	const locks = used.filter((l) => [l.name, ...l.holders.map(who), ...l.holders.map(user)].some((text) => text.toLowerCase().includes(find)));
+	const locks = used.filter((l) => [l.path ?? l.name, ...l.holders.map(who), ...l.holders.map(user)].some((text) => text.toLowerCase().includes(find)));
 	const waits = used.reduce((n, l) => n + l.n_waiters, 0);
 
 	for (const lock of breakable.keys()) if (!used.some((l) => l.name === lock)) breakable.delete(lock);
@@ -194,10 +194,10 @@ export function showLocks(report, problems, past) {
 	const firstSlots = new Map(used.filter((l) => l.slot?.number === 1).map((l) => [l.slot.of, l]));
 	const head = (/** @type {any} */ l) => firstSlots.get(l.slot?.of) ?? l; // the slots of a lock stay together
 	locks.sort((a, b) => Number(isStuck(b)) - Number(isStuck(a)) || head(b).n_waiters - head(a).n_waiters ||
-		order.compare(head(a).name, head(b).name) || (a.slot?.number ?? 0) - (b.slot?.number ?? 0));
+		order.compare(head(a).path ?? head(a).name, head(b).path ?? head(b).name) || (a.slot?.number ?? 0) - (b.slot?.number ?? 0));
 	showTable('lock-list', [['Lock', 'name'], ['Held by', 'holder'], ['For', 'num optional'], ['Waiting', 'num'], ...(hasToken() ? /** @type {[string, string][]} */ ([['', 'num']]) : [])],
 		locks, (l) => el('tr', {class: isStuck(l) ? 'stuck' : null},
-			el('td', {class: 'text'}, name(l.slot?.of ?? l.name), l.slot && el('span', {class: 'slot'}, ` slot ${l.slot.number} of ${l.slot.max}`)),
+			el('td', {class: 'text'}, name(l.slot?.of ?? l.path ?? l.name), l.slot && el('span', {class: 'slot'}, ` slot ${l.slot.number} of ${l.slot.max}`)),
 			el('td', {class: 'text'}, holder(l)),
 			el('td', {class: 'num quiet optional'}, l.holders[0] ? age(l.holders[0].since) : ''),
 			el('td', {class: l.n_waiters ? 'num waiting' : 'num quiet'}, l.n_waiters ? number(l.n_waiters) : '–'),

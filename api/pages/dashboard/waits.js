@@ -37,7 +37,7 @@ function findWaits(locks) {
 		const forAnySlot = l.slot ? l.waiters.filter((/** @type {any} */ w) => w.max) : [];
 		const forThis = l.waiters.filter((/** @type {any} */ w) => !forAnySlot.includes(w));
 		if (forAnySlot.length) add(l.slot.of, locks.filter((other) => other.slot?.of === l.slot.of).flatMap((other) => other.holders), forAnySlot);
-		if (forThis.length && l.holders.length) add(l.name, l.holders, forThis);
+		if (forThis.length && l.holders.length) add(l.path ?? l.name, l.holders, forThis);
 	}
 	return waits;
 }

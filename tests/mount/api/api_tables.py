@@ -195,6 +195,8 @@ OTHER_WAYS = {
 
 def in_request(row, n):
     """The forms in which a request may have the number, or a text or list of that length."""
+    if (row["table"], row["name"]) == ("/lock/break", "lock_id"):
+        return [("cache/" + "k/" * n)[:n]]
     if row["type"] == "text":
         return [("k/" * n)[:n - 1] + "k" if row["name"] == "key" and n > 0 else "t" * n]
     if row["type"] == "list":

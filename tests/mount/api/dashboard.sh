@@ -41,18 +41,18 @@ it_works_behind_a_proxy_with_a_prefix() {
 	shows prefix "${proxy_url[nginx-manual]}"
 }
 
-somebody_has_it() { has "$1" || has "$2"; }
-
 status_ends_with() { ctl status | grep -x "$1"; } # LINE: the last one of the problems
 
 a_lock_that_others_wait_for_is_no_alarm() {
-	hold a 2 deploy
-	grab b 1 deploy
-	grab c 3 deploy
-	wait_until 10 waiters_are 1 deploy 2
+	hold_value 2 deploy
+	flock "$(value 1 deploy)" touch "$work/granted" &
+	flock "$(value 3 deploy)" touch "$work/granted" &
+	wait_until 10 eval 'ctl status | grep "lock cache/deploy: 2 programs wait"'
 	wait_until 10 status_ends_with 'All else is well.'
 	shows blocked
-	wait_until 10 somebody_has_it b c # an operator has broken the lock
+	wait_until 10 test -e "$work/granted" # an operator has broken the lock
+	wait
+	rm "$(value 1 deploy)"
 }
 
 a_queue_that_nobody_reads_needs_attention() {

@@ -17,7 +17,7 @@ SECRET="not for workers"
 
 (umask 077 && cat >"$work/http-token") <<-TOKENS
 	work the-token-of-a-worker name=worker ${RULES[*]}
-	admin the-token-of-a-foreman name=foreman write:locks/ci-
+	admin the-token-of-a-foreman name=foreman write:locks/ci- write:cache/ci/
 	admin the-token-without-rules
 TOKENS
 cluster_up 3 --ttl ${TTL_S}s --http-token "$work/http-token"
@@ -161,13 +161,18 @@ tar_and_rm_touch_only_what_the_token_allows() {
 }
 
 removals_and_broken_locks_name_the_token() {
-	new_token janitor --allow write:queues/old --allow write:locks/stuck
+	new_token janitor --allow write:queues/old --allow write:locks/stuck --allow write:cache/stuck
 	start_client c1 "$work/janitor"
 	follow reader 2
 	hold holder 3 stuck
 	touch "$worker/queues/old"
 	rm "$worker/queues/old"
 	ctl_on c1 lock break stuck
+	ctl put stuck old
+	ctl_on c1 put --replace stuck new
+	hold_value 3 stuck
+	ctl_on c1 lock break cache/stuck
+	flock -w $((10 * SLOW)) "$server/cache/stuck" rm "$server/cache/stuck"
 	wait_until 5 saw reader '.event == "queue.removed" and .queue == "old" and .token_name == "janitor"'
 	wait_until 5 saw reader '.event == "lock.forced" and .token_name == "janitor" and .holders[0].node == 3'
 	grep 'queue.removed queue="old" .* token="janitor"' "$cluster/node2/coordd.log"
@@ -361,6 +366,12 @@ http_tokens_have_the_same_rules() {
 	asks 403 of-a-worker /cache/remove '{"key":"conf/app"}'
 	asks 403 of-a-worker /lock/break '{"lock_id":"ci-http"}'
 	asks 200 of-a-foreman /lock/break '{"lock_id":"ci-http"}'
+	asks 404 of-a-foreman /lock/break '{"lock_id":"cache/ci/http"}' # nobody holds it
+	asks 403 of-a-foreman /lock/break '{"lock_id":"cache/conf/app"}'
+	asks 403 of-a-foreman /lock/break '{"lock_id":"cache/ci/../conf/app"}'
+	asks 403 of-a-foreman /lock/break '{"lock_id":"/0000000000000000"}'
+	asks 200 of-a-worker /cache/replace '{"key":"ci/http","value":"y"}'
+	asks 403 of-a-worker /cache/replace '{"key":"conf/app","value":"y"}'
 	writable_is true of-a-foreman '{"lock_id":"ci-http"}'
 	writable_is false of-a-foreman '{"lock_id":"deploy"}'
 	writable_is false of-a-worker '{"lock_id":"ci-http"}'

@@ -291,6 +291,48 @@ the_holder_writes_after_a_takeover() {
 	wait $!
 }
 
+listed_name() { ctl_on 2 --json lock list | jq -er --arg path "$1" '.locks[] | select(.path == $path) | .name'; } # PATH
+
+a_lock_on_a_value_has_its_name() {
+	need_mounts
+	local key
+	in_new_dir
+	key=counters/$(printf 'n%.0s' {1..250})
+	ctl put "$key" 1
+	follow named 1
+	hold_value 1 "$key"
+	wait_until 10 listed_name "cache/$key"
+	listed_name "cache/$key" | grep -x '/[0-9a-f]\{16\}'
+	ctl lock list | grep " cache/$key\$"
+	ctl --complete lock break cache/ | grep "cache/$key"
+	expect_status 1 ctl lock break cache/counters
+	expect_status 1 ctl lock break "cache/$key$(printf 'n%.0s' {1..3000})"
+	expect_status 1 ctl lock break cache/
+	expect_status 125 ctl lock break "$cache/$key" 2>said
+	grep "give only cache/$key" said
+	ctl_on 2 lock break "cache/$key"
+	expect_status 143 wait "$holder"
+	flock -w $((10 * SLOW)) "$(mnt 2)/cache/$key" true
+	wait_until 10 saw named ".event == \"lock.forced\" and .path == \"cache/$key\""
+	saw named ".event == \"lock.lost\" and .path == \"cache/$key\" and .command == \"flock\""
+	grep "lock.forced .*path=.\?cache/counters/n" "$cluster/node2/coordd.log"
+	grep "fs.lost .*path=.\?cache/counters/n" "$cluster/node1/coordd.log"
+}
+
+a_lock_without_a_public_key_is_broken_by_its_number() {
+	need_mounts
+	local number
+	mkdir -m 700 "$cache/private"
+	hold_value 1 private/secret
+	wait_until 10 listed_name cache/private/secret
+	number=$(listed_name cache/private/secret)
+	jq -e --arg name "$number" '.locks[] | select(.name == $name) | has("path") | not' "$(mnt 1)/status/locks"
+	rm "$cache/private/secret"
+	ctl lock list | grep " $number\$"
+	ctl lock break "$number"
+	expect_status 143 wait "$holder"
+}
+
 the_event_names_the_node_that_broke_the_lock() {
 	need_mounts
 	in_new_dir
@@ -323,5 +365,7 @@ run_cases \
 	the_command_writes_the_file_of_its_lock \
 	only_the_holder_writes \
 	the_value_leaves_the_record_of_a_job_alone \
+	a_lock_on_a_value_has_its_name \
+	a_lock_without_a_public_key_is_broken_by_its_number \
 	the_event_names_the_node_that_broke_the_lock \
 	the_holder_writes_after_a_takeover

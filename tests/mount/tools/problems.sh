@@ -174,6 +174,14 @@ a_lock_that_was_left_behind() {
 
 has_paused_queues() { [ "$(status_on 1 | grep -c ': paused for')" = "$1" ]; }
 
+a_lock_on_a_value_whose_holder_hangs() {
+	hold_value 2 invoices
+	flock "$(mnt 3)/cache/invoices" true &
+	appears 1 lock_wait 'lock cache/invoices: 1 program waits'
+	follow_advice 1 lock_wait 'lock break cache/invoices'
+	wait $!
+}
+
 advice_can_be_pasted() {
 	# shellcheck disable=SC2016 # names that a shell must not expand
 	local name names=(-n "it's  \"two\"" '$(false);*' $'line\nbreak\e[0m' größe)
@@ -400,6 +408,7 @@ run_cases \
 	finished_jobs_that_would_fill_the_store \
 	queues_and_locks_that_wait \
 	a_lock_that_was_left_behind \
+	a_lock_on_a_value_whose_holder_hangs \
 	advice_can_be_pasted \
 	a_periodic_job_that_fails_or_stays_away \
 	a_disk_that_fills_and_fails_a_backup \

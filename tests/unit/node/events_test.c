@@ -74,7 +74,7 @@ static int teardown(void **state)
 
 static void happens(struct fixture *f, enum event_kind kind)
 {
-	events_lock(&f->events, 1000, kind, 2, "", f->lock, &f->claim);
+	events_lock(&f->events, 1000, kind, 2, "", f->lock, "", &f->claim);
 	events_check(&f->events);
 }
 
@@ -189,7 +189,7 @@ static void a_slow_reader_is_told_how_much_it_missed(void **state)
 
 	read_along(f);
 	for (int i = 0; i < EVENTS_MAX + 10; i++) {
-		events_lock(&f->events, 1000, EVENT_GRANTED, 2, "", f->lock, &f->claim);
+		events_lock(&f->events, 1000, EVENT_GRANTED, 2, "", f->lock, "", &f->claim);
 	}
 	events_check(&f->events);
 	assert_string_equal(next(f), "{\"event\":\"events.missed\",\"count\":10}");
@@ -209,7 +209,7 @@ static void long_names_are_limited_by_bytes(void **state)
 	lock_is_called(f, name, sizeof name);
 	read_along(f);
 	for (int i = 0; i < EVENTS_MAX; i++) {
-		events_lock(&f->events, 1000, EVENT_GRANTED, 2, "", f->lock, &f->claim);
+		events_lock(&f->events, 1000, EVENT_GRANTED, 2, "", f->lock, "", &f->claim);
 	}
 	events_check(&f->events);
 	assert_true(f->events.rings[EVENTS_LIVE].bytes <= EVENTS_BYTES_MAX);

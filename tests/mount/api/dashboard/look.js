@@ -83,9 +83,10 @@ const looks = {
 		await press(page, 'link', 'Overview');
 	},
 	async blocked(page) {
-		await shows(page, '#problems li', 'Lock deploy: 2 programs wait');
+		await shows(page, '#problems li', 'Lock cache/deploy: 2 programs wait');
+		await shows(page, '#lock-list tr', 'cache/deploy');
 		await shows(page, '#state', 'Look at 1 lock that others wait for');
-		await shows(page, '#waits .lock', 'deploy');
+		await shows(page, '#waits .lock', 'cache/deploy');
 		await shows(page, '#lock-waits', '2 programs wait');
 	},
 	async clients(page) {
@@ -194,7 +195,7 @@ const deeds = {
 	},
 	async blocked(page) {
 		page.on('dialog', (dialog) => dialog.accept());
-		await answers(page, page.getByRole('button', {name: 'Break the lock deploy'}), 'The lock is free');
+		await answers(page, page.getByRole('button', {name: 'Break the lock cache/deploy'}), 'The lock is free');
 	},
 	letters: letters.act,
 	values: values.act,
