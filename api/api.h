@@ -48,6 +48,8 @@ struct api_options {
 	const char *(*pod_of)(const struct core_task *task); /* see fs/proc/pod.h */
 	/* A process asks for a lock, or is told of its grant. `pid` 0: it is unknown. */
 	void (*lock_client)(void *ctx, uint64_t owner, uint32_t pid);
+	/* Is `pid` a descendant of that process, which still runs? */
+	bool (*descends_from_client)(void *ctx, uint64_t owner, uint32_t pid);
 	void (*lock_ended)(void *ctx, uint64_t owner);
 	void (*serve_closes)(void *ctx); /* of the mount, if there is one: fs_serve_closes() */
 	size_t (*kill_command)(

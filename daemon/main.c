@@ -48,6 +48,7 @@
 #include "fs/fs.h"
 #include "fs/proc/command.h"
 #include "fs/proc/pod.h"
+#include "fs/proc/task.h"
 #include "fs/takeover/guard.h"
 #include "fs/takeover/keeper.h"
 #include "fs/takeover/parent.h"
@@ -415,6 +416,15 @@ static void on_lock_client(void *ctx, uint64_t owner, uint32_t pid)
 	holders_set_client(((struct daemon *)ctx)->inherited.holders, owner, pid);
 }
 
+static bool descends_from_client(void *ctx, uint64_t owner, uint32_t pid)
+{
+	const struct holders_client c =
+		holders_client(((struct daemon *)ctx)->inherited.holders, owner);
+	struct core_task client = {0};
+
+	return task_of_since(c.pid, c.seen_at, &client) && task_descends(pid, &client, &client);
+}
+
 static void on_lock_ended(void *ctx, uint64_t owner)
 {
 	holders_remove_client(((struct daemon *)ctx)->inherited.holders, owner);
@@ -471,6 +481,7 @@ static void start_api(struct daemon *d)
 		.pod_of = pod_of,
 		.requires_token = d->options.http_require_token,
 		.lock_client = on_lock_client,
+		.descends_from_client = descends_from_client,
 		.lock_ended = on_lock_ended,
 		.serve_closes = on_serve_closes,
 		.kill_command = command_kill,

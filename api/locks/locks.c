@@ -22,6 +22,7 @@
 #include "api/leases/leases.h"
 #include "api/locks/hold.h"
 #include "api/supervisors.h"
+#include "common/guesses.h"
 #include "common/utf8.h"
 
 struct core_name hold_name(const struct hold *h)
@@ -673,6 +674,22 @@ static void on_writer_gone(void *arg)
 	*(struct http_request **)arg = NULL;
 }
 
+/* Refuses the request if it returns false. As on the mount, the holder's descendants may write,
+ * whatever user they have become. */
+static bool may_write_for(
+	struct api *a, struct http_request *r, struct core_name client, struct core_name lock)
+{
+	const struct api_client *c = client_find(a, client);
+	struct http_peer peer;
+
+	if (c != NULL && !api_acts_for(a, api_user(a, r), c->user) && http_peer(r, &peer) &&
+		a->o.descends_from_client(a->o.ctx, hold_owner(client, lock), peer.pid)) {
+		guess_count(GUESS_HOLDER_WRITES);
+		return true;
+	}
+	return may_speak_for(a, r, client);
+}
+
 /* The log decides whether the client holds the lock. */
 void api_lock_write(struct api *a, struct http_request *r, const struct fields *f)
 {
@@ -683,7 +700,7 @@ void api_lock_write(struct api *a, struct http_request *r, const struct fields *
 		api_lease_write(a, r, f);
 	} else if (api_lock_name(r, f, &name) && hold_may(a, r, name, 02) &&
 		   api_bytes(r, f, "value", fields_value(f, "encoding"), &value) &&
-		   knows_holds(a, r) && may_speak_for(a, r, api_client_name(f))) {
+		   knows_holds(a, r) && may_write_for(a, r, api_client_name(f), name)) {
 		void *arg = xmemdup(&r, sizeof(struct http_request *));
 
 		http_wait(r, on_writer_gone, arg);

@@ -105,6 +105,23 @@ values_follow_their_modes() {
 	may no bob /cache/write '{"key":"fixed","value":"y"}' 'echo y >cache/fixed'
 }
 
+# Bob knows all that the command knows, but does not descend from the holder.
+a_command_writes_its_lock_as_another_user() {
+	local runner
+	local -a variables
+	cd "$work"
+	# shellcheck disable=SC2016 # the inner shell expands it
+	./coordctl --socket "$cluster/node1/http.sock" lock run dropped -- setpriv --reuid 4002 --regid 4102 --clear-groups \
+		sh -c '"$0" lock write a:80 && env | grep ^COORDFS_LOCK && echo written && exec sleep 600' "$work/coordctl" >variables &
+	runner=$!
+	wait_until 10 grep -x written variables
+	mapfile -t variables < <(grep ^COORDFS variables)
+	expect_status 125 as bob env "${variables[@]}" "$work/coordctl" lock write b:80
+	expect_equal a:80 "$(cat "$(lock 1 dropped)")" "the value of the lock"
+	kill "$runner"
+	expect_status 143 wait "$runner"
+}
+
 locks_follow_their_modes() {
 	flock "$(lock 1 team)" chmod 660 "$(lock 1 team)"
 	share 660 "$(lock 1 team)"
@@ -164,6 +181,7 @@ run_cases \
 	the_socket_is_all_that_others_reach_in_the_directory \
 	queues_follow_their_modes \
 	values_follow_their_modes \
+	a_command_writes_its_lock_as_another_user \
 	locks_follow_their_modes \
 	no_user_acts_for_another \
 	administration_stays_with_root
