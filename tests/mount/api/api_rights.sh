@@ -129,6 +129,8 @@ http_forbids_what_files_forbid() {
 	may no POST /cache/write '{"key":"secret/open","value":"x"}' 'echo x >cache/secret/open'
 	may yes POST /cache/write '{"key":"open/new","value":"x"}' 'echo x >cache/open/new2'
 	may yes POST /cache/write '{"key":"new","value":"x"}' 'echo x >cache/new2'
+	may yes POST /cache/replace '{"key":"open/new","value":"y"}' 'mv cache/open/new2 cache/open/new'
+	may no POST /cache/replace '{"key":"dir/open","value":"y"}' 'mv cache/new2 cache/dir/open'
 	may yes POST /cache/add '{"key":"visits"}' 'echo 1 >cache/visits2'
 	may no POST /cache/add '{"key":"dir/readable"}' 'echo 1 >cache/dir/readable'
 	may yes POST /cache/hold '{"key":"mine","client_id":"c","value":"x"}'
