@@ -56,7 +56,7 @@ static enum status check_old(void *arg)
 	if (st == ST_WAITING && !now.away) {
 		return ST_LOST;
 	}
-	if (st == ST_NOT_FOUND || now.directory || now.symlink ||
+	if (st == ST_NOT_FOUND || now.directory || now.symlink || now.attr.maker.session != 0 ||
 		(r->write.if_version != 0 && r->write.if_version != now.version)) {
 		return ST_STALE;
 	}

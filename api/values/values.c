@@ -488,6 +488,13 @@ static void replace_value(
 		finish(v, ST_STALE);
 		return;
 	}
+	if (old->attr.maker.session != 0) {
+		api_refuse(v->request, MHD_HTTP_CONFLICT, "ephemeral",
+			"the value is ephemeral, and a new file would outlive its program: write "
+			"it in place, by a plain put or /cache/write");
+		value_free(v);
+		return;
+	}
 	v->replacement = (struct replacement){.core = v->api->o.core,
 		.dir = dir,
 		.name = name,

@@ -215,6 +215,16 @@ a_write_does_not_ignore_ephemeral() {
 	answers 200 .version api 1 /cache/write -d '{"key":"e","value":"1","ephemeral":false}'
 }
 
+an_ephemeral_value_is_not_replaced() {
+	coordctl value run alive/n1 old -- sleep infinity &
+	wait_until 10 ctl get alive/n1
+	expect_status 125 ctl put --replace alive/n1 new 2>"$work/said"
+	grep 'is ephemeral' "$work/said"
+	prints old ctl get alive/n1
+	kill $!
+	wait_until 10 eval '! ctl get alive/n1'
+}
+
 a_queue_is_deleted_with_its_dead_letters() {
 	far queue push old bad good
 	expect_status 65 far queue run -1 -D 65 old -- sh -c 'exit 65'
@@ -360,6 +370,7 @@ run_cases \
 	ls_prints_odd_names_as_text \
 	ls_prints_keys_that_name_the_same_value \
 	a_write_does_not_ignore_ephemeral \
+	an_ephemeral_value_is_not_replaced \
 	a_queue_is_deleted_with_its_dead_letters \
 	a_leader_publishes_its_address \
 	the_command_writes_the_file_of_its_lock \
