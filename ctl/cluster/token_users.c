@@ -179,13 +179,14 @@ static void print_holdings(const cJSON *lease)
 	}
 }
 
-/* Only its owner can end a lease, and an operator can act for a user only at a socket. */
+/* Only its owner can end a lease, and an operator can act for a user only at a socket. Unlike
+ * sudo -u, setpriv takes a user who has no account on this machine. */
 static void print_release(const struct ctl *ctl, const char *uid, const char *id)
 {
 	(void)fputs("  To end it, run: ", stdout);
 	if (strcmp(uid, FORMAT(16, "%u", (unsigned)geteuid())) != 0) {
-		(void)fputs("sudo -u", stdout);
-		advice_word(stdout, FORMAT(16, "#%s", uid));
+		(void)fputs(geteuid() == 0 ? "setpriv --reuid" : "sudo setpriv --reuid", stdout);
+		advice_word(stdout, uid);
 		(void)putchar(' ');
 	}
 	advice_begin(stdout, ctl);
@@ -201,7 +202,7 @@ static void print_breaks(const struct ctl *ctl, const cJSON *lease)
 	cJSON_ArrayForEach(lock, member(lease, "locks"))
 	{
 		if (!ctl_is(lock, "waits")) {
-			(void)fputs("  To free the lock, run: ", stdout);
+			(void)fputs("  To take the lock from all its holders, run: ", stdout);
 			advice_begin(stdout, ctl);
 			(void)fputs(" lock break", stdout);
 			advice_operand(stdout, ctl_text(lock, "name"));

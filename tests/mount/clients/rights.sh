@@ -454,7 +454,10 @@ the_list_and_the_revocation_name_the_clients_and_their_leases() {
 	new_token open
 	start_client c1 "$work/open"
 	wait_until 20 has_one_client open
-	ctl_on c1 lock acquire --lease "job 7" --ttl 1h left
+	chmod a+x "$work" "$cluster" "$cluster"/node{1,c1}
+	install -D "$BUILD/coordctl" "$work/bin/coordctl"
+	PATH=$work/bin:$PATH
+	setpriv --reuid 4711 coordctl --socket "$(socket c1)" lock acquire --lease "job 7" --ttl 1h left # a user without an account
 	ctl lock acquire --lease of-a-server --ttl 1h not-left
 	new_token open --replace
 	ctl token list | grep -E '^open .*\(old\) +now +never +1 '
