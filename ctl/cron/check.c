@@ -5,10 +5,12 @@
 
 #include <pwd.h>
 #include <stdio.h>
+#include <strings.h>
 #include <unistd.h>
 
 #include "ctl/cron/mail.h"
 #include "ctl/cron/plan/version.h"
+#include "ctl/cron/title.h"
 #include "ctl/table.h"
 #include "ctl/when.h"
 
@@ -132,7 +134,7 @@ static void print_json(const struct cron_job *job, int64_t time, uint64_t count)
 static void print_text(const struct cron_job *job, int64_t time, uint64_t count)
 {
 	CLEANUP(freep)
-	char *name = table_name(job->is.name), *command = table_text(job->command, true);
+	char *name = table_name(job->is.name), *command = cron_one_line(job->command);
 	char text[48];
 
 	if (known_name(job) != NULL) {
@@ -141,10 +143,8 @@ static void print_text(const struct cron_job *job, int64_t time, uint64_t count)
 	(void)printf("line %u: %s %s\n", job->line, job->schedule.text, command);
 	print_settings(&job->is);
 	if (job->input[0] != '\0') {
-		CLEANUP(freep) char *input = table_text(job->input, false);
-
-		(void)printf("  with the input %s, since %% ends a command: \\%% is a plain one\n",
-			input);
+		(void)puts("  with the input below, since % ends a command: \\% is a plain one");
+		table_print_output(job->input);
 	}
 	while (count-- > 0 && (time = schedule_next(&job->schedule, job->zone, time)) != 0) {
 		(void)printf("  %s\n", zone_time_text(job->zone, time, text));
@@ -187,6 +187,62 @@ static void advise_names(const struct crontab *tab)
 	free(lines.at);
 }
 
+/* Does a command or a variable of the crontab use this variable? */
+static bool is_used(const struct crontab *tab, const char *name)
+{
+	bool is = false;
+
+	for (size_t i = 0; i < tab->n_jobs; i++) {
+		is |= strstr(tab->jobs[i].command, name) != NULL;
+	}
+	for (size_t i = 0; i < tab->n_variables; i++) {
+		is |= strstr(tab->variables[i] + strcspn(tab->variables[i], "="), name) != NULL;
+	}
+	return is;
+}
+
+static void warn_of_variable(const struct crontab *tab, size_t i)
+{
+	CLEANUP(freep) char *name = xstrdup(tab->variables[i]), *shown = NULL;
+
+	name[strcspn(name, "=")] = '\0';
+	if (strcmp(name, "CRON_NOTIFY") == 0) {
+		if (tab->n_jobs > 0 && i >= tab->jobs[tab->n_jobs - 1].n_variables) {
+			(void)fputs(
+				"coordctl: warning: CRON_NOTIFY is below all jobs, and counts only "
+				"for jobs below it: move it to the top\n",
+				stderr);
+		}
+	} else if ((strncasecmp(name, "CRON_", strlen("CRON_")) == 0 ||
+			   strncasecmp(name, "CRONTAB_", strlen("CRONTAB_")) == 0) &&
+		   strcmp(name, "CRON_TZ") != 0 && strcmp(name, "CRONTAB_NAME") != 0 &&
+		   !is_used(tab, name)) {
+		shown = table_name(name);
+		(void)fprintf(stderr,
+			"coordctl: warning: %s is only passed on to the jobs: is CRON_NOTIFY, "
+			"CRON_TZ "
+			"or CRONTAB_NAME meant?\n",
+			shown);
+	}
+}
+
+static void warn_of_zone(const struct crontab *tab)
+{
+	for (size_t i = 0; i < tab->n_jobs; i++) {
+		const struct cron_job *job = &tab->jobs[i];
+
+		if (crontab_variable(tab, job, "TZ")[0] != '\0' &&
+			crontab_variable(tab, job, "CRON_TZ")[0] == '\0') {
+			(void)fprintf(stderr,
+				"coordctl: warning: line %u has TZ, which does not change its "
+				"times: "
+				"set CRON_TZ too\n",
+				job->line);
+			return;
+		}
+	}
+}
+
 void cron_warn(const struct crontab *tab)
 {
 	if (tab->unused_settings_line != 0) {
@@ -219,6 +275,10 @@ int cron_check(const struct ctl *ctl, const struct crontab *tab)
 	for (size_t i = 0; i < tab->n_jobs; i++) {
 		warn_of_command(tab, &tab->jobs[i]);
 	}
+	for (size_t i = 0; i < tab->n_variables; i++) {
+		warn_of_variable(tab, i);
+	}
+	warn_of_zone(tab);
 	advise_names(tab);
 	cron_warn(tab);
 	return CTL_OK;

@@ -94,18 +94,6 @@ static char *read_command(struct client *c, const char *name)
 	return cron_peek(c, name, CRON_COMMAND_TEXT, &text) == CRON_STORED ? TAKE(text) : NULL;
 }
 
-/* A command as plain text, with its quotes as they are. The caller frees it. */
-static char *one_line(const char *command)
-{
-	char *text = xstrdup(command);
-
-	table_clean(text, strlen(text));
-	for (char *at = text; (at = strpbrk(at, "\t\n")) != NULL;) {
-		*at = ' ';
-	}
-	return text;
-}
-
 /* --- cron list ------------------------------------------------------------------------- */
 
 static const char *health_of(const struct cron_state *s)
@@ -144,7 +132,7 @@ static cJSON *job_json(struct client *c, const char *name, const struct cron_sta
 /* Commands tend to differ at their ends, so a long one loses its middle. */
 static void add_command(struct table *t, const char *text)
 {
-	CLEANUP(freep) char *command = one_line(text[0] != '\0' ? text : "-");
+	CLEANUP(freep) char *command = cron_one_line(text[0] != '\0' ? text : "-");
 	const size_t len = strlen(command);
 	size_t head = COMMAND_HEAD, tail;
 
@@ -274,7 +262,7 @@ static void print_runs(const cJSON *runs, const char *command)
 	}
 	table_print(&table);
 	if (command != NULL) {
-		CLEANUP(freep) char *line = one_line(command);
+		CLEANUP(freep) char *line = cron_one_line(command);
 
 		(void)printf("\nCommand: %s\n", line);
 	}

@@ -43,3 +43,14 @@ char *cron_title(const char *key)
 	NEED_MEMORY(asprintf(&title, "crontab %s on %s", tab, shown) >= 0);
 	return title;
 }
+
+char *cron_one_line(const char *command)
+{
+	char *text = xstrdup(command);
+
+	table_clean(text, strlen(text));
+	for (char *at = text; (at = strpbrk(at, "\t\n")) != NULL;) {
+		*at = ' ';
+	}
+	return text;
+}

@@ -51,6 +51,22 @@ likely_mistakes_are_named() {
 	grep "names a user in each line" "$work/said"
 }
 
+variables_without_their_effect_are_named() {
+	# shellcheck disable=SC2016 # the job expands it
+	printf '%s\n' CRON_NOTFY=page CRONTAB_NAM=shop CRON_SECRET=1 TZ=Asia/Tokyo '@daily echo "$CRON_SECRET"%say "so"' CRON_NOTIFY=page >"$work/odd"
+	coordctl cron --check "$work/odd" >"$work/shown" 2>"$work/said"
+	grep "CRON_NOTFY is only passed on" "$work/said"
+	grep "CRONTAB_NAM is only passed on" "$work/said"
+	grep "CRON_NOTIFY is below all jobs" "$work/said"
+	grep "line 5 has TZ" "$work/said"
+	expect_equal 4 "$(wc -l <"$work/said")" "warnings"
+	grep '@daily echo ".CRON_SECRET"$' "$work/shown"
+	grep -x ' *say "so"' "$work/shown"
+	printf '%s\n' CRONTAB_NAME=shop CRON_NOTIFY=page TZ=UTC CRON_TZ=UTC '@daily true' >"$work/right"
+	coordctl cron --check "$work/right" 2>"$work/said"
+	test ! -s "$work/said"
+}
+
 run_cases generated_schedules_have_the_times_of_croniter a_change_of_the_clocks_is_handled_as_by_cron \
 	the_example_of_the_manual_prints_what_it_shows a_wrong_line_is_named likely_mistakes_are_named \
-	no_name_is_printed_that_depends_on_earlier_edits
+	no_name_is_printed_that_depends_on_earlier_edits variables_without_their_effect_are_named
