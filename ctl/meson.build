@@ -39,6 +39,7 @@ ctl_sources = files(
   'cron/store.c',
   'cron/title.c',
   'cron/turn.c',
+  'cron/watchdog.c',
   'debug/bug_report.c',
   'debug/capture.c',
   'debug/debug.c',

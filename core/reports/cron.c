@@ -19,9 +19,9 @@ static const struct cron_mark marks[] = {
 		"it shares a cron job with a different line, and only one of them runs",
 		"give each crontab a CRONTAB_NAME: `coordctl cron list` names the job"},
 	{CRON_MARK_OUTDATED, PROBLEM_CRON_SCHEDULE,
-		"this copy is not the current version, and starts no jobs",
-		"make the copies equal, or give each crontab its own CRONTAB_NAME: see `coordctl "
-		"cron list`"},
+		"the copies differ, and only the current one starts jobs",
+		"deploy the version that you want to all machines, or give each crontab its own "
+		"CRONTAB_NAME: see `coordctl cron list`"},
 	{CRON_MARK_MOVED, PROBLEM_CRON_SCHEDULE,
 		"a crontab with a name has taken over jobs of this copy",
 		"give this copy the same CRONTAB_NAME, or another if it is a different crontab. To "
@@ -65,15 +65,38 @@ bool cron_has_value(const struct value *v, struct core_name *ret_crontab)
 	return value_name_is_of_cron(dir);
 }
 
-const struct cron_mark *cron_mark_of(const struct value *v)
+static bool has_suffix(const struct value *v, const char *suffix)
 {
 	const struct core_name name = value_name(v);
+	const size_t len = strlen(suffix);
 
+	return name.len > len &&
+	       memcmp((const char *)name.bytes + name.len - len, suffix, len) == 0;
+}
+
+struct core_name cron_current_machine(const struct value *mark, size_t max)
+{
+	const struct value *v =
+		has_suffix(mark, CRON_MARK_OUTDATED) ? mark->dir->rare->children : NULL;
+	const struct value *last = NULL;
+
+	for (size_t i = 0; i < max && v != NULL; i++, v = v->dir_next) {
+		if (has_suffix(v, CRON_CURRENT_ON) &&
+			(last == NULL || v->mtime_ns > last->mtime_ns)) {
+			last = v;
+		}
+	}
+	if (last == NULL) {
+		return (struct core_name){"", 0};
+	}
+	return (struct core_name){
+		value_name(last).bytes, value_name(last).len - strlen(CRON_CURRENT_ON)};
+}
+
+const struct cron_mark *cron_mark_of(const struct value *v)
+{
 	for (size_t i = 0; i < ARRAY_SIZE(marks); i++) {
-		const size_t len = strlen(marks[i].suffix);
-
-		if (name.len > len && memcmp((const char *)name.bytes + name.len - len,
-					      marks[i].suffix, len) == 0) {
+		if (has_suffix(v, marks[i].suffix)) {
 			return &marks[i];
 		}
 	}

@@ -18,5 +18,8 @@ struct cron_mark {
 bool cron_has_value(const struct value *v, struct core_name *ret_crontab);
 /* NULL: the value is no mark. */
 const struct cron_mark *cron_mark_of(const struct value *v);
+/* For the mark of an outdated copy: the machine whose copy is current. Empty: this is another mark,
+ * or the first `max` names of its directory do not say. */
+struct core_name cron_current_machine(const struct value *mark, size_t max);
 
 #endif

@@ -760,6 +760,22 @@ static uint64_t trouble_unix_ms(const struct value *record, bool of_cron)
 	return written_ms;
 }
 
+/* `name` is empty for a private directory. */
+static void add_cron_mark(const struct problems *p, const struct value *v, struct core_name name)
+{
+	const struct cron_mark *mark = cron_mark_of(v);
+	const struct problem found = {.what = mark->what, .name = name, .advice = mark->advice};
+	const struct core_name machine = cron_current_machine(v, EXAMINED_MAX);
+	char quoted[TRACE_NAME_BYTES(CORE_NAME_MAX)];
+
+	if (name.len > 0 && machine.len > 0) {
+		add(p, found, "%s: that is the copy on %s", mark->text,
+			trace_name(quoted, machine.bytes, machine.len));
+	} else {
+		add(p, found, "%s", mark->text);
+	}
+}
+
 /* The jobs in private directories have no name here, so the first one stands for all. */
 static void find_periodic_jobs(const struct problems *p)
 {
@@ -772,7 +788,6 @@ static void find_periodic_jobs(const struct problems *p)
 		const bool of_cron = cron_has_value(v, &(struct core_name){0});
 		const char *trouble = is_record ? trouble_of_job(p->node, v, of_cron) : NULL;
 		const bool differs = of_cron && v->rare->run.differs;
-		const struct cron_mark *mark = differs ? cron_mark_of(v) : NULL;
 		struct core_name name = {0};
 
 		if ((trouble == NULL && !differs) || (!key_is_public(v) && has_private)) {
@@ -788,11 +803,8 @@ static void find_periodic_jobs(const struct problems *p)
 				"%s %s ago", trouble,
 				span_since(p->node, trouble_unix_ms(v, of_cron)).text);
 		}
-		if (mark != NULL) {
-			add(p,
-				(struct problem){
-					.what = mark->what, .name = name, .advice = mark->advice},
-				"%s", mark->text);
+		if (differs && cron_mark_of(v) != NULL) {
+			add_cron_mark(p, v, name);
 		} else if (differs) {
 			add(p, (struct problem){.what = PROBLEM_CRON_SCHEDULE, .name = name},
 				"its machines disagree about its schedule or its time zone");

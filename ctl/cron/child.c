@@ -19,7 +19,8 @@ int64_t cron_restored(void)
 	return (int64_t)(cluster_time_restored_ms() / 1000);
 }
 
-static void send_wish(const struct cron_service *v, size_t task, int64_t time)
+static void send_wish(
+	const struct cron_service *v, size_t task, enum cron_wish_kind kind, int64_t time)
 {
 	const uint64_t now_ms = cluster_time_ms();
 	struct cron_wish wish;
@@ -28,6 +29,8 @@ static void send_wish(const struct cron_service *v, size_t task, int64_t time)
 	wish.pid = getpid();
 	wish.edition = v->edition;
 	wish.task = task;
+	wish.kind = kind;
+	wish.time = time;
 	wish.at_ms = UINT64_MAX;
 	if (time != CRON_NEVER) {
 		wish.at_ms = ctl_now_ms() + MAX((uint64_t)time * 1000, now_ms) - now_ms;
@@ -37,12 +40,18 @@ static void send_wish(const struct cron_service *v, size_t task, int64_t time)
 
 void cron_wish(const struct cron_service *v, const struct cron_job *job, int64_t time)
 {
-	send_wish(v, (size_t)(job - v->tab.jobs), time);
+	send_wish(v, (size_t)(job - v->tab.jobs), CRON_START, time);
 }
 
 void cron_wish_notifier(const struct cron_service *v, const struct cron_job *job, int64_t time)
 {
-	send_wish(v, v->tab.n_jobs + (size_t)(job - v->tab.jobs), time);
+	send_wish(v, v->tab.n_jobs + (size_t)(job - v->tab.jobs), CRON_START, time);
+}
+
+void cron_watch(const struct cron_service *v, const struct cron_job *job, enum cron_wish_kind kind,
+	int64_t deadline)
+{
+	send_wish(v, (size_t)(job - v->tab.jobs), kind, deadline);
 }
 
 void cron_need_answer(enum cron_stored stored)
@@ -64,23 +73,29 @@ void cron_say(const char *name, const char *fmt, ...)
 	(void)fprintf(stderr, "coordctl: job %s: %s\n", name, text);
 }
 
+cJSON *cron_current_version(const struct cron_service *v, struct client *c)
+{
+	CLEANUP(freep) char *text = NULL;
+	char key[CRON_KEY_BYTES];
+
+	(void)snprintf(key, sizeof key, "%s" CRON_CURRENT, v->tab.prefix);
+	if (cron_peek(c, key, NULL, &text) > CRON_MISSING) {
+		ctl_end(CTL_FAILED);
+	}
+	return cJSON_Parse(text);
+}
+
 bool cron_is_current(const struct cron_service *v, struct client *c, const struct cron_job *job)
 {
 	static bool has_name;
 	const int line = (int)(job - v->tab.jobs);
 	CLEANUP(json_freep) cJSON *current = NULL;
-	CLEANUP(freep) char *text = NULL;
-	char key[CRON_KEY_BYTES];
 	const char *name;
 
 	if (v->tab.prefix[0] == '\0') {
 		return true;
 	}
-	(void)snprintf(key, sizeof key, "%s" CRON_CURRENT, v->tab.prefix);
-	if (cron_peek(c, key, NULL, &text) > CRON_MISSING) {
-		ctl_end(CTL_FAILED);
-	}
-	current = cJSON_Parse(text);
+	current = cron_current_version(v, c);
 	name = cJSON_GetStringValue(cJSON_GetArrayItem(cron_item(current, "names"), line));
 	if (ctl_number(current, "version") != v->version || name == NULL ||
 		(has_name && strcmp(name, job->is.name) != 0)) {

@@ -207,6 +207,18 @@ const char *cron_short_name(const char *name)
 	return slash != NULL ? slash + 1 : name;
 }
 
+void cron_list_name(struct cron_name_list *list, const char *name)
+{
+	const size_t room = sizeof list->text - list->len;
+	char *end = list->text + list->len;
+
+	if (list->n_omitted == 0 && strlen(name) + sizeof ",  and 1000000 more" <= room) {
+		list->len += (size_t)snprintf(end, room, "%s%s", list->len > 0 ? ", " : "", name);
+	} else {
+		(void)snprintf(end, room, " and %zu more", ++list->n_omitted);
+	}
+}
+
 bool crontab_name_is_valid(const char *name, size_t len)
 {
 	size_t i = 0;

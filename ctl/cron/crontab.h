@@ -70,6 +70,15 @@ bool crontab_name_is_valid(const char *name, size_t len);
 /* Can a job have this name? */
 bool cron_name_is_valid(const char *name);
 
+/* Names of jobs for a message: as many as fit, and the number of the others. Initialise the text
+ * with what stands for none, and the rest with zeros. */
+struct cron_name_list {
+	char text[768];
+	size_t len, n_omitted;
+};
+
+void cron_list_name(struct cron_name_list *list, const char *name);
+
 /* A comment "# WORD: VALUE" that sets a number of the next job. */
 struct cron_setting {
 	const char *word;

@@ -12,11 +12,10 @@
 #include "ctl/cron/service.h"
 #include "ctl/http/cluster_time.h"
 
-#define WAIT_MS 50000u         /* for an announcement, between two reads of the cluster's time */
-#define SETTLE_MS 2000u        /* the same after a change: a listing can be a second late */
-#define WATCH_MS 10000u        /* the same while lines of this machine do not run; arbitrary */
-#define STEP_MS 1000           /* after a larger step of that time, all jobs are checked again */
-#define REPORT_AGAIN_MS 60000u /* after a failure, as for a notifier */
+#define WAIT_MS 50000u  /* for an announcement, between two reads of the cluster's time */
+#define SETTLE_MS 2000u /* the same after a change: a listing can be a second late */
+#define WATCH_MS 10000u /* the same while lines of this machine do not run; arbitrary */
+#define STEP_MS 1000    /* after a larger step of that time, all jobs are checked again */
 
 struct follower {
 	const struct cron_service *service;
@@ -35,7 +34,7 @@ static struct cron_copy copy_of(const struct cron_service *v)
 {
 	return (struct cron_copy){&v->tab, v->path, v->host, v->copy, v->refusal, v->version,
 		.user = client_is_url(v->ctl->socket) ? UINT32_MAX : geteuid(),
-		.written = v->written};
+		.written = v->written, .age_s = v->age_s};
 }
 
 static void post_copy(const struct cron_copy *copy, struct client *c, bool is_running)
@@ -122,7 +121,6 @@ static enum cron_outcome send_write(
 	struct replacement r = {old, w->text};
 	struct cron_edit edit = {w->name, NULL, replace, &r, w->is_private ? RECORD_PRIVATE : NULL,
 		.is_quiet = w->is_optional};
-	CLEANUP(answer_fini) struct answer a = {0};
 	enum cron_stored stored;
 
 	if (old->outcome == CRON_ASSUMED && w->is_optional) {
@@ -131,9 +129,8 @@ static enum cron_outcome send_write(
 	if (!is_unchanged(f, w->guard)) {
 		return CRON_UNWRITTEN;
 	}
-	stored = w->text != NULL
-			 ? cron_edit(f->client, &edit)
-			 : cron_ask(f->client, "/cache/remove", cron_body(w->name, NULL), &a);
+	stored = w->text != NULL ? cron_edit(f->client, &edit)
+				 : cron_remove_if(f->client, w->name, old->text, &r.is_stale);
 	cron_need_answer(stored);
 	if (stored <= CRON_MISSING) {
 		return r.is_stale ? CRON_UNWRITTEN : CRON_WRITTEN;
@@ -215,7 +212,7 @@ static void report(const struct cron_service *v, const char *obstacle, const cJS
 	CRON_EACH (job, jobs) {
 		is_done &= cron_notify_of_unattended(v, c, job->string);
 	}
-	v->shared->report_ms = is_done ? 0 : call_in(REPORT_AGAIN_MS);
+	v->shared->report_ms = is_done ? 0 : call_in(CRON_NOTIFY_AGAIN_S * UINT64_C(1000));
 }
 
 /* A slow notification must not hold up an edit. The next round makes up for a failure here. */
@@ -245,11 +242,18 @@ static void schedule_jobs(const struct follower *f, const struct cron_step *step
 	CRON_EACH (name, step->jobs) {
 		const struct cron_state *s = &cron_view_find(&f->view, name->string)->state;
 
-		if (!cron_has_left(s, cron_hash(f->copy.path))) {
-			cron_wish(f->service, job, cron_wake(s));
-			cron_notify_soon(f->service, job, s);
+		if (cron_has_left(s, cron_hash(f->copy.path))) {
+			cron_watch(f->service, job++, CRON_RECORDED, CRON_NEVER);
+			continue;
 		}
-		job++;
+		if (cron_is_active(s)) {
+			cron_watch(f->service, job, CRON_RECORDED, cron_deadline(s));
+		}
+		cron_wish(f->service, job, cron_wake(s));
+		cron_notify_soon(f->service, job++, s);
+	}
+	for (size_t i = 0; i < f->copy.tab->n_jobs && !step->is_current; i++) {
+		cron_watch(f->service, &f->copy.tab->jobs[i], CRON_RECORDED, CRON_NEVER);
 	}
 }
 
@@ -263,6 +267,12 @@ static void publish(struct follower *f, const struct cron_step *step)
 		cron_need_answer(cron_announce(f->client, cron_short_name(f->copy.name)));
 	}
 	f->has_news = f->has_unnamed_news = false;
+	if (step->current_on[0] != '\0') {
+		char name[CRON_KEY_BYTES];
+
+		(void)snprintf(name, sizeof name, "%s%s", f->copy.tab->prefix, step->current_on);
+		cron_post(f->client, name, CRON_CURRENT_ON, "\n");
+	}
 	for (size_t i = 0; i < CRON_WARNINGS; i++) {
 		const bool warns = step->warnings[i][0] != '\0';
 
@@ -294,6 +304,7 @@ static uint64_t run_round(struct follower *f)
 	start_reporter(f, &step);
 	is_stuck = !step.is_current || step.obstacle[0] != '\0';
 	f->view.is_first = false;
+	f->view.outdated_since = step.outdated_since;
 	f->view.is_idle = !is_stuck && !step.is_orphaned && step.unattended->child == NULL;
 	if (!step.is_orphaned) {
 		f->view.orphaned_since = 0;
@@ -395,14 +406,30 @@ static int64_t learn_time(const struct follower *f)
 	}
 }
 
+/* The first round may never end, and the jobs are due all the same. */
+static void estimate_deadlines(const struct cron_service *v)
+{
+	for (size_t i = 0; i < v->tab.n_jobs && v->shared->unsent_ms != 0; i++) {
+		const struct cron_job *job = &v->tab.jobs[i];
+		const struct cron_state s = {.grace_s = (int64_t)(job->is.grace_ms / 1000),
+			.next = schedule_next(&job->schedule, job->zone, cron_now())};
+
+		cron_watch(v, job, CRON_ESTIMATED, cron_deadline(&s));
+	}
+}
+
 void cron_follow(const struct cron_service *v)
 {
 	struct follower f = {
 		v, client_new(v->ctl->socket), .copy = copy_of(v), .view.is_first = true};
 	char version[CRON_VERSION_BYTES] = "", seen[CRON_VERSION_BYTES] = "";
-	int64_t offset_ms = learn_time(&f), now_ms;
-	const uint64_t restored_ms = cluster_time_restored_ms(), unsent_ms = v->shared->unsent_ms;
+	const uint64_t unsent_ms = v->shared->unsent_ms;
+	int64_t offset_ms, now_ms;
+	uint64_t restored_ms;
 
+	estimate_deadlines(v);
+	offset_ms = learn_time(&f);
+	restored_ms = cluster_time_restored_ms();
 	f.copy.unsent = unsent_ms != 0 ? ((int64_t)unsent_ms + offset_ms) / 1000 : 0;
 	(void)snprintf(f.changes, sizeof f.changes, "%s" CRON_CHANGES, v->tab.prefix);
 	if (v->tab.prefix[0] != '\0') {

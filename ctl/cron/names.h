@@ -13,6 +13,7 @@
  *   COPY@lines      the version of a copy without a name; private
  *   @COPY           the list of its jobs, each with its schedule, zone and grace time
  *   COPY@copy       what the machine runs now (copies.h); private
+ *   MACHINE@current for the status: an outdated machine has seen the current version there
  *   JOB@unsent, …   marks of problems (include/coordfs/cron.h)
  *   @changes        is written after a record has changed other than by a run. So each
  *                   `coordctl cron` waits for one value, however many jobs it has

@@ -13,7 +13,6 @@
 #include "ctl/run/signals.h"
 
 #define NOTIFY_MAX_MS 60000u /* arbitrary */
-#define AGAIN_S 60           /* after a failure; arbitrary */
 #define BUSY_S 5             /* while another machine notifies; arbitrary */
 /* At once: notices, a missed time, a failure, a success that has followed, and a repeated mail. */
 #define NOTIFICATIONS_MAX 5
@@ -21,6 +20,7 @@
 struct notification {
 	struct cron_command command;
 	struct cron_state state;
+	const char *rollback; /* borrowed: see version.h; NULL: unknown */
 };
 
 /* The run in the history that the notification is about; NULL: it has none. */
@@ -58,7 +58,7 @@ static void print_run(FILE *out, const struct cron_state *s, const cJSON *run)
 	}
 }
 
-static void print_notices(FILE *out, const char *name, unsigned notices)
+static void print_notices(FILE *out, const char *name, unsigned notices, const char *rollback)
 {
 	if ((notices & CRON_NOTICE_HELD) != 0) {
 		(void)fprintf(out,
@@ -73,10 +73,10 @@ static void print_notices(FILE *out, const char *name, unsigned notices)
 			name);
 	}
 	if ((notices & CRON_NOTICE_REVERTED) != 0) {
-		(void)fprintf(out,
-			"The crontab of the job %s goes on with an older version: the last machine "
-			"with the newer one has gone.\n",
-			name);
+		(void)fprintf(out, "The crontab of the job %s goes on with an older version: %s.\n",
+			name,
+			rollback != NULL ? rollback
+					 : "the last machine with the newer one has gone");
 	}
 }
 
@@ -92,16 +92,17 @@ static const char *cause_of_miss(const struct cron_state *s)
 }
 
 /* A sentence about the event, and the output of its run. The caller frees it. */
-static char *text_of(
-	const char *name, const struct cron_state *s, enum cron_health reason, const cJSON *run)
+static char *text_of(const struct notification *n, enum cron_health reason, const cJSON *run)
 {
+	const char *name = n->command.job->is.name;
+	const struct cron_state *s = &n->state;
 	char time[48], *text = NULL;
 	size_t len;
 	FILE *out = open_memstream(&text, &len);
 
 	NEED_MEMORY(out != NULL);
 	if (reason == CRON_WAS_MISSED && s->notices != 0) {
-		print_notices(out, name, s->notices);
+		print_notices(out, name, s->notices, n->rollback);
 	} else if (reason == CRON_WAS_MISSED) {
 		(void)fprintf(out, "The job %s has missed its time, %s: %s.\n", name,
 			zone_time_text(s->zone, s->missed, time), cause_of_miss(s));
@@ -128,12 +129,23 @@ static bool record_notified(struct notification *n, struct client *c)
 	return cron_update(c, &edit, mark_notified, &s) == CRON_STORED;
 }
 
-/* cron_command.ended */
+static bool postpone(void *arg, struct cron_state *s)
+{
+	s->notify_at = cron_now() + CRON_NOTIFY_AGAIN_S;
+	return s->from != 0;
+}
+
+/* cron_command.ended. The record makes all machines wait after a failure. */
 static bool ended(struct cron_command *m, struct client *c, const struct run_end *end)
 {
 	if (end->outcome != RUN_EXITED || end->status != 0) {
 		cron_say(m->job->is.name,
 			"CRON_NOTIFY has failed with status %d, and will be repeated", end->status);
+		if (end->outcome != RUN_STOPPED && end->outcome != RUN_LOST) {
+			/* If this fails, the command is only repeated sooner. */
+			(void)cron_update(c, &(struct cron_edit){m->job->is.name}, postpone,
+				&(struct cron_state){0});
+		}
 		return false;
 	}
 	return record_notified(CONTAINER_OF(m, struct notification, command), c);
@@ -244,6 +256,7 @@ static bool notify_once(struct notification *n, struct client *c)
 	CLEANUP(freep)
 	char *line = xstrdup(crontab_variable(&m->service->tab, m->job, "CRON_NOTIFY"));
 	CLEANUP(freep) char *text = NULL;
+	CLEANUP(json_freep) cJSON *version = NULL;
 	enum cron_health reason = CRON_WAS_MISSED;
 	const cJSON *run;
 	cJSON *runs;
@@ -252,9 +265,13 @@ static bool notify_once(struct notification *n, struct client *c)
 	if (n->state.notices == 0 && !cron_must_notify(&n->state, &reason)) {
 		return mail_log(n, c);
 	}
+	if ((n->state.notices & CRON_NOTICE_REVERTED) != 0 && m->service->tab.prefix[0] != '\0') {
+		version = cron_current_version(m->service, c);
+		n->rollback = cJSON_GetStringValue(cron_item(version, "rollback"));
+	}
 	runs = reason != CRON_WAS_MISSED ? history_read(c, name) : NULL;
 	run = run_of(runs, &n->state, reason);
-	m->input = text = text_of(name, &n->state, reason, run);
+	m->input = text = text_of(n, reason, run);
 	m->line = line;
 	m->time = reason == CRON_WAS_MISSED ? n->state.missed : (int64_t)ctl_number(run, "time");
 	if (n->state.notices != 0) {
@@ -282,7 +299,8 @@ void cron_notify_of_forgotten(
 	CLEANUP(freep) char *line = xstrdup(crontab_variable(&v->tab, failed->job, "CRON_NOTIFY"));
 	CLEANUP(freep) char *output = stderr_copy_tail(failed->output);
 	CLEANUP(json_freep) cJSON *run = body_add(cron_run_json(&s->last), "output", output);
-	CLEANUP(freep) char *text = text_of(failed->job->is.name, s, CRON_HAS_FAILED, run);
+	CLEANUP(freep)
+	char *text = text_of(&(struct notification){*failed, *s}, CRON_HAS_FAILED, run);
 	struct cron_command m = {.service = v,
 		.job = failed->job,
 		.line = line,
@@ -301,8 +319,13 @@ void cron_notify_of_forgotten(
 void cron_notify_soon(
 	const struct cron_service *v, const struct cron_job *job, const struct cron_state *s)
 {
+	const int64_t at = cron_notify_at(s, cron_now());
+
+	if (at != 0 && s->missed != s->notified_missed) {
+		cron_watch(v, job, CRON_NOTIFYING, cron_deadline(s)); /* an alarm would fail too */
+	}
 	if (cron_has_news(s)) {
-		cron_wish_notifier(v, job, 0);
+		cron_wish_notifier(v, job, at);
 	}
 }
 
@@ -313,15 +336,26 @@ static int64_t notify_all(
 	for (int i = 0; i < NOTIFICATIONS_MAX; i++) {
 		struct notification n = {
 			{.service = v, .job = job, .max_time_ms = NOTIFY_MAX_MS, .ended = ended}};
+		const bool has_lock = cron_command_lock(&n.command, c, "@news", 0);
 
-		if (!cron_command_lock(&n.command, c, "@news", 0)) {
+		cron_need_answer(cron_update(c, &(struct cron_edit){job->is.name}, NULL, &n.state));
+		if (job->line != 0 && cron_is_active(&n.state)) {
+			cron_watch(v, job,
+				n.state.missed != n.state.notified_missed ? CRON_NOTIFYING
+									  : CRON_RECORDED,
+				cron_deadline(&n.state));
+		}
+		if (!has_lock) {
 			break;
 		}
-		cron_need_answer(cron_update(c, &(struct cron_edit){job->is.name}, NULL, &n.state));
 		if (!cron_has_news(&n.state)) {
 			cron_mark(c, job->is.name, CRON_MARK_UNSENT, "");
 			cron_command_cancel(&n.command, c);
 			return CRON_NEVER;
+		}
+		if (cron_notify_at(&n.state, cron_now()) > cron_now()) {
+			cron_command_cancel(&n.command, c);
+			return n.state.notify_at;
 		}
 		if (!notify_once(&n, c)) {
 			char detail[CRON_HOST_MAX + 64];
@@ -329,7 +363,7 @@ static int64_t notify_all(
 			(void)snprintf(detail, sizeof detail,
 				"a notification has failed: see the log of %s", v->host);
 			cron_mark(c, job->is.name, CRON_MARK_UNSENT, detail);
-			return cron_now() + AGAIN_S;
+			return cron_now() + CRON_NOTIFY_AGAIN_S;
 		}
 	}
 	return cron_now() + BUSY_S;

@@ -1,14 +1,15 @@
 /*
- * outage.c - notifies when this machine has been without the cluster for long. If all machines are,
- * no job runs, and nobody can read the records to find that.
+ * outage.c - notifies when this machine has been without the cluster for long, or when its watchdog
+ * finds jobs overdue. If all machines fare so, no job runs, and no record can say that.
  */
+#include <poll.h>
 #include <stdio.h>
 
 #include "ctl/cron/service.h"
 #include "include/coordfs/clock.h"
 
 #define OUTAGE_MINUTES 10 /* the default grace time of a job, and more than a reboot takes */
-#define AGAIN_MS 60000u   /* after a failure, as for a notifier */
+#define AGAIN_MS (CRON_NOTIFY_AGAIN_S * UINT64_C(1000))
 
 /* When to notify; shared by all processes. */
 static _Atomic uint64_t *due_ms;
@@ -35,6 +36,11 @@ bool cron_outage_is_due(void)
 	return awake_ms() >= *due_ms;
 }
 
+bool cron_outage_is_notified(void)
+{
+	return *due_ms == UINT64_MAX;
+}
+
 void cron_notify_of_outage(const struct cron_service *v)
 {
 	uint64_t was_ms = *due_ms;
@@ -49,5 +55,21 @@ void cron_notify_of_outage(const struct cron_service *v)
 	/* An answer may have come meanwhile. */
 	(void)atomic_compare_exchange_strong(
 		due_ms, &was_ms, is_done ? UINT64_MAX : awake_ms() + AGAIN_MS);
+	ctl_end(CTL_OK);
+}
+
+void cron_notify_of_overdue(const struct cron_service *v, const char *jobs)
+{
+	CLEANUP(freep) char *obstacle = NULL;
+
+	NEED_MEMORY(
+		asprintf(&obstacle,
+			"the machine could neither start these jobs in time nor report that "
+			"through the cluster: %s. They run only if another machine can: see the "
+			"log of the service, and 'coordctl status'",
+			jobs) >= 0);
+	while (!cron_notify_of_obstacle(v, obstacle)) {
+		(void)poll(NULL, 0, (int)AGAIN_MS);
+	}
 	ctl_end(CTL_OK);
 }

@@ -102,6 +102,7 @@ void cron_record_parse(struct cron_state *ret_state, const char *text)
 	s->succeeded = number(json, "succeeded");
 	s->health = choice(text_of(json, "health"), cron_health_names, CRON_HEALTHS);
 	s->notified_health = choice(text_of(json, "told"), cron_health_names, CRON_HEALTHS);
+	s->notify_at = number(json, "notify_at");
 	s->missed = number(json, "missed");
 	s->notified_missed = cJSON_HasObjectItem(json, "must_notify") ? 0 : s->missed;
 	s->failure_to_notify = strtoull(text_of(json, "failure"), NULL, 10);
@@ -226,6 +227,7 @@ char *cron_record_text(const struct cron_state *s)
 	add_health(json, "told", s->notified_health);
 	add_number(json, "missed", s->missed);
 	add_flag(json, "must_notify", s->missed != s->notified_missed);
+	add_number(json, "notify_at", s->notify_at);
 	add_token(json, "failure", s->failure_to_notify);
 	line = cJSON_PrintUnformatted(json);
 	cJSON_Delete(json);

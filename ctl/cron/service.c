@@ -16,6 +16,7 @@
 #include "ctl/cron/plan/copies.h"
 #include "ctl/cron/hash.h"
 #include "ctl/run/signals.h"
+#include "include/coordfs/clock.h"
 
 /* Between two polls of the file. It is read when two polls agree, so not while it is written. */
 #define LOOK_MS 1000u
@@ -25,6 +26,8 @@
 /* A task is the index of a job for its turn, that plus the number of jobs for its notifier, or: */
 #define FOLLOWER SIZE_MAX
 #define OUTAGE (SIZE_MAX - 1)
+#define ALARM (SIZE_MAX - 2)
+#define ALARM_GAP_MS 60000u /* between two alarms, so that each names many jobs; arbitrary */
 
 struct timer {
 	uint64_t at_ms; /* ctl_now_ms(); UINT64_MAX: not set */
@@ -45,9 +48,12 @@ struct source {
 
 struct scheduler {
 	struct cron_service service;
-	struct timer follower, outage;
-	struct timer *timers;   /* owned: one for each other task */
-	struct child *children; /* owned */
+	struct timer follower, outage, alarm;
+	struct cron_watchdog *watchdogs; /* owned: one for each job */
+	struct cron_name_list overdue;   /* the jobs of the next alarm */
+	uint64_t next_alarm_ms;          /* the earliest, as of CLOCK_MONOTONIC */
+	struct timer *timers;            /* owned: one for each other task */
+	struct child *children;          /* owned */
 	size_t n_children, children_cap;
 	int signals, wishes;
 	struct source read, seen; /* at the last reading, and at the last poll */
@@ -58,8 +64,8 @@ struct scheduler {
 
 static struct timer *timer_of(struct scheduler *s, size_t task)
 {
-	if (task == OUTAGE) {
-		return &s->outage;
+	if (task == OUTAGE || task == ALARM) {
+		return task == OUTAGE ? &s->outage : &s->alarm;
 	}
 	return task == FOLLOWER ? &s->follower : &s->timers[task];
 }
@@ -78,6 +84,9 @@ static _Noreturn void be_child(const struct scheduler *s, pid_t parent, size_t t
 	}
 	if (task == OUTAGE) {
 		cron_notify_of_outage(&s->service);
+	}
+	if (task == ALARM) {
+		cron_notify_of_overdue(&s->service, s->overdue.text);
 	}
 	if (task >= s->service.tab.n_jobs) {
 		cron_notifier(&s->service, &s->service.tab.jobs[task - s->service.tab.n_jobs]);
@@ -115,11 +124,17 @@ static void read_wishes(struct scheduler *s)
 	struct cron_wish wish;
 
 	while (read(s->wishes, &wish, sizeof wish) == sizeof wish) {
-		if (wish.edition == s->service.edition) {
-			struct timer *t = &s->timers[wish.task];
+		struct timer *t;
 
+		if (wish.edition != s->service.edition) {
+			continue;
+		}
+		t = &s->timers[wish.task];
+		if (wish.kind == CRON_START) {
 			t->at_ms = MIN(t->at_ms, wish.at_ms);
 			t->pid = t->pid == wish.pid ? 0 : t->pid;
+		} else {
+			cron_watchdog_hear(&s->watchdogs[wish.task], &wish, t->pid);
 		}
 	}
 }
@@ -128,7 +143,7 @@ static void has_ended(struct scheduler *s, const struct child *child, int status
 {
 	struct timer *t;
 
-	if (child->edition != s->service.edition && child->task != OUTAGE) {
+	if (child->edition != s->service.edition && child->task != OUTAGE && child->task != ALARM) {
 		return;
 	}
 	t = timer_of(s, child->task);
@@ -220,6 +235,7 @@ static void use_crontab(struct scheduler *s, const struct crontab *tab)
 	v->version = cron_version_of(tab);
 	if (v->shared->unsent_ms == 0) {
 		v->shared->unsent_ms = ctl_now_ms();
+		v->age_s = MAX(time(NULL) - v->written, 0);
 	}
 	v->refusal[0] = '\0';
 	name_copy(v, tab);
@@ -229,6 +245,8 @@ static void use_crontab(struct scheduler *s, const struct crontab *tab)
 	for (size_t i = 0; i < 2 * tab->n_jobs; i++) {
 		s->timers[i] = (struct timer){UINT64_MAX};
 	}
+	free(s->watchdogs);
+	s->watchdogs = xcalloc(tab->n_jobs + 1, sizeof *s->watchdogs);
 	(void)fprintf(stderr, "coordctl: %s has %zu %s\n", v->path, tab->n_jobs,
 		tab->n_jobs == 1 ? "job" : "jobs");
 	cron_warn(tab);
@@ -279,6 +297,34 @@ static bool sleep_until(struct scheduler *s, uint64_t until_ms)
 	return stops;
 }
 
+/* The notification of an outage stands for all its jobs, until they have had time to catch up. */
+static void watch_jobs(struct scheduler *s, uint64_t now_ms)
+{
+	const uint64_t awake_ms = clock_ms(CLOCK_MONOTONIC);
+	const bool may_alarm = s->alarm.pid == 0 && awake_ms >= s->next_alarm_ms;
+
+	for (size_t i = 0; i < s->service.tab.n_jobs; i++) {
+		struct cron_watchdog *w = &s->watchdogs[i];
+		const enum cron_watchdog_step step = cron_watchdog_check(w, now_ms, awake_ms);
+
+		if (cron_outage_is_notified()) {
+			w->alarm_ms = 0;
+		} else if (step == CRON_CHECK_AGAIN && s->timers[i].pid == 0) {
+			s->timers[i].at_ms = 0;
+		} else if (step == CRON_RAISE_ALARM && may_alarm) {
+			cron_list_name(&s->overdue, s->service.tab.jobs[i].is.name);
+			w->notified = w->deadline;
+		}
+	}
+	if (s->overdue.len > 0) {
+		(void)start_if_due(s, ALARM, now_ms); /* the next look comes back for it */
+	}
+	if (s->overdue.len > 0 && s->alarm.pid != 0) {
+		s->overdue = (struct cron_name_list){""};
+		s->next_alarm_ms = awake_ms + ALARM_GAP_MS;
+	}
+}
+
 static void serve(struct scheduler *s)
 {
 	uint64_t until_ms;
@@ -288,6 +334,7 @@ static void serve(struct scheduler *s)
 
 		if (now_ms >= s->look_ms) {
 			follow_file(s);
+			watch_jobs(s, now_ms);
 		}
 		if (cron_outage_is_due()) {
 			(void)start_if_due(s, OUTAGE, now_ms); /* the next look comes back for it */

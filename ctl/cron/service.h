@@ -7,6 +7,7 @@
  *    |- turn       one for each check of a job: runs it, or waits for the end of its run elsewhere
  *    |             (turn.c, command.c)
  *    |- notifier   tells the user about a job (notify.c)
+ *    |- alarm      tells the user that jobs are overdue, if no notifier does (watchdog.c)
  *    `- outage     tells the user that the cluster has not answered for long (outage.c)
  *
  * Only the children talk to the cluster, so nothing delays the times of other jobs. They tell the
@@ -19,6 +20,7 @@
 
 #include "ctl/cron/plan/plan.h"
 #include "ctl/cron/store.h"
+#include "ctl/cron/watchdog.h"
 #include "ctl/ctl.h"
 #include "ctl/locks/grant.h"
 #include "ctl/run/run.h"
@@ -33,14 +35,6 @@ struct cron_shared {
 	_Atomic uint64_t unsent_ms; /* cron_copy.unsent, as of ctl_now_ms() */
 };
 
-/* One write(2) to the pipe, so it arrives whole. */
-struct cron_wish {
-	pid_t pid;
-	unsigned edition;
-	size_t task;
-	uint64_t at_ms; /* ctl_now_ms() */
-};
-
 struct cron_service {
 	const struct ctl *ctl;
 	const char *path; /* of the crontab; absolute */
@@ -49,6 +43,7 @@ struct cron_service {
 		  16]; /* the prefix, and MACHINE-HASH of the path */
 	struct crontab tab;
 	int64_t written;                     /* when it was deployed, as far as is known */
+	int64_t age_s;                       /* see cron_copy */
 	uint32_t version;                    /* see cron_version_of() */
 	char refusal[CRONTAB_ERROR_MAX + 1]; /* why the file's last edit does not count; or "" */
 	unsigned edition;                    /* counts the readings of the crontab */
@@ -67,11 +62,17 @@ int64_t cron_restored(void);
 void cron_wish(const struct cron_service *v, const struct cron_job *job, int64_t time);
 /* The same for its notifier. */
 void cron_wish_notifier(const struct cron_service *v, const struct cron_job *job, int64_t time);
+/* Give the watchdog the job's cron_deadline(). */
+void cron_watch(const struct cron_service *v, const struct cron_job *job, enum cron_wish_kind kind,
+	int64_t deadline);
 /* End the child if the cluster has not answered: the first process starts another. After a refusal,
  * as by a full store, that would not help, and the jobs must run all the same. */
 void cron_need_answer(enum cron_stored stored);
 /* Print "coordctl: job NAME: …". */
 void PRINTF_LIKE(2, 3) cron_say(const char *name, const char *fmt, ...);
+/* The stored version of a named crontab, which the caller frees; NULL: there is none. Ends the
+ * child if it cannot be read. */
+cJSON *cron_current_version(const struct cron_service *v, struct client *c);
 /* May this machine act on the job of this line? That is always so for a crontab without a name. A
  * child asks this before it uses the job's name, which becomes that of the cluster. */
 bool cron_is_current(const struct cron_service *v, struct client *c, const struct cron_job *job);
@@ -97,7 +98,11 @@ void cron_outage_init(void);
 void cron_note_answer(void);
 /* Is an outage to be notified now? */
 bool cron_outage_is_due(void);
+/* Has the present outage been notified? */
+bool cron_outage_is_notified(void);
 _Noreturn void cron_notify_of_outage(const struct cron_service *v);
+/* Notify that these jobs are overdue, until that has worked. */
+_Noreturn void cron_notify_of_overdue(const struct cron_service *v, const char *jobs);
 
 /* --- turn.c ---------------------------------------------------------------------------- */
 

@@ -197,17 +197,12 @@ void cron_miss_earlier(struct cron_state *s, int64_t after)
 	}
 }
 
-void cron_cancel_request(struct cron_state *s, int64_t now)
+void cron_retire(struct cron_state *s, int64_t now)
 {
 	if (s->requested) {
 		s->requested = false;
 		miss_since(s, now, now);
 	}
-}
-
-void cron_retire(struct cron_state *s, int64_t now)
-{
-	cron_cancel_request(s, now);
 	if (owes_run(s, now)) {
 		miss_since(s, s->next, now);
 	}
@@ -347,6 +342,23 @@ int64_t cron_wake(const struct cron_state *s)
 int64_t cron_overdue_at(const struct cron_state *s)
 {
 	return s->paused || s->next == 0 ? CRON_NEVER : s->next + s->grace_s + 1;
+}
+
+int64_t cron_deadline(const struct cron_state *s)
+{
+	const bool may_begin = s->last.result != CRON_RUNNING && s->awaited_token == 0;
+	int64_t due = s->paused || s->next == 0 || s->next == s->missed ? CRON_NEVER : s->next;
+
+	if (s->missed != s->notified_missed) {
+		return s->missed + s->grace_s + 1;
+	}
+	if (may_begin && s->retry_at != 0 && !s->paused) {
+		due = MIN(due, s->retry_at);
+	}
+	if (may_begin && s->requested && s->requested_at != 0) {
+		due = MIN(due, s->requested_at);
+	}
+	return due != CRON_NEVER ? due + s->grace_s + 1 : CRON_NEVER;
 }
 
 bool cron_note_overdue(struct cron_state *s, int64_t now)
@@ -489,8 +501,15 @@ bool cron_has_news(const struct cron_state *s)
 	return !s->moved && (s->notices != 0 || s->unmailed || cron_must_notify(s, &reason));
 }
 
+/* A later time is that of a clock that was wrong. */
+int64_t cron_notify_at(const struct cron_state *s, int64_t now)
+{
+	return s->notify_at <= now + CRON_NOTIFY_AGAIN_S * INT64_C(2) ? s->notify_at : 0;
+}
+
 void cron_notified(struct cron_state *s, const struct cron_state *was)
 {
+	s->notify_at = 0;
 	if (was->notices != 0) {
 		s->notices &= ~was->notices;
 		return;

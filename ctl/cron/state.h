@@ -20,7 +20,8 @@
 
 #define CRON_NEVER INT64_MAX
 #define CRON_HOST_MAX 64
-#define CRON_LOSSES_MAX 3 /* of one time: the job may be what kills its machines */
+#define CRON_NOTIFY_AGAIN_S 60 /* after a failure; arbitrary */
+#define CRON_LOSSES_MAX 3      /* of one time: the job may be what kills its machines */
 
 enum cron_result {
 	CRON_NO_RUN,
@@ -45,7 +46,7 @@ enum cron_health {
 enum cron_notice {
 	CRON_NOTICE_HELD = 1,       /* the job has begun paused */
 	CRON_NOTICE_PAUSE_LEFT = 2, /* its line has gone, and no other has its pause */
-	CRON_NOTICE_REVERTED = 4,   /* the machines of a newer version have gone */
+	CRON_NOTICE_REVERTED = 4,   /* its crontab has gone back to an older version */
 	CRON_NOTICES = 7,
 };
 
@@ -104,6 +105,7 @@ struct cron_state {
 	enum cron_health health, notified_health;
 	int64_t missed, notified_missed; /* the time that was last found overdue */
 	uint64_t failure_to_notify;      /* the token of that run; 0: none */
+	int64_t notify_at;               /* CRON_NOTIFY has failed, and is repeated then; or 0 */
 	unsigned notices;                /* of enum cron_notice */
 	bool unmailed;                   /* sendmail has failed, and no mail has made up for that */
 };
@@ -129,8 +131,6 @@ void cron_pause(struct cron_state *s, bool paused, int64_t now);
 void cron_retire(struct cron_state *s, int64_t now);
 /* The job's times between `after` and `from` get no run, and are missed. */
 void cron_miss_earlier(struct cron_state *s, int64_t after);
-/* A `cron run` that waits gets no run, and is missed. */
-void cron_cancel_request(struct cron_state *s, int64_t now);
 /* A new job may be the edit of `other`: it has none of its times, and begins paused if that is. */
 void cron_follow_job(struct cron_state *s, const struct cron_state *other);
 void cron_await(struct cron_state *s, const char *job, uint64_t token);
@@ -153,6 +153,8 @@ void cron_take_decision(struct cron_state *s, const struct cron_state *other);
 int64_t cron_wake(const struct cron_state *s);
 /* From when on is `next` missed? */
 int64_t cron_overdue_at(const struct cron_state *s);
+/* By when must the job have begun a run, or the user have heard that it has not? */
+int64_t cron_deadline(const struct cron_state *s);
 bool cron_note_overdue(struct cron_state *s, int64_t now);
 
 /* For the holder of the lock, after it has ended a run that it has found as lost. `run` has its
@@ -166,6 +168,8 @@ void cron_end(
 
 /* Is anything left to notify or to mail? */
 bool cron_has_news(const struct cron_state *s);
+/* From when on may that be tried? */
+int64_t cron_notify_at(const struct cron_state *s, int64_t now);
 /* True if a notification of the job's health is pending. */
 bool cron_must_notify(const struct cron_state *s, enum cron_health *ret_reason);
 /* The notification for the state `was` has been delivered. Notices come first. */

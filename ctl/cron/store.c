@@ -265,6 +265,23 @@ enum cron_stored cron_update(struct client *c, struct cron_edit *e,
 	return stored;
 }
 
+enum cron_stored cron_remove_if(
+	struct client *c, const char *name, const char *text, bool *ret_is_stale)
+{
+	CLEANUP(answer_fini) struct answer read = {0}, removal = {0};
+	enum cron_stored stored = cron_ask(c, "/cache/read", cron_body(name, NULL), &read);
+
+	*ret_is_stale = stored == CRON_STORED && strcmp(ctl_text(read.json, "value"), text) != 0;
+	if (stored != CRON_STORED || *ret_is_stale) {
+		return stored;
+	}
+	stored = cron_ask(c, "/cache/remove",
+		body_add(cron_body(name, NULL), "version", ctl_text(read.json, "version")),
+		&removal);
+	*ret_is_stale = answer_says(&removal, "stale");
+	return *ret_is_stale ? CRON_STORED : stored;
+}
+
 enum cron_stored cron_remove(struct client *c, const char *name)
 {
 	static const char *const suffixes[] = {CRON_JOB_SUFFIXES};

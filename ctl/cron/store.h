@@ -64,6 +64,9 @@ enum cron_stored cron_peek(struct client *c, const char *name, const char *suffi
 void cron_post(struct client *c, const char *name, const char *suffix, const char *text);
 /* Post a mark with one line of detail; "": remove it. */
 void cron_mark(struct client *c, const char *name, const char *suffix, const char *detail);
+/* Remove the value only if it has this text. `ret_is_stale`: it has another. */
+enum cron_stored cron_remove_if(
+	struct client *c, const char *name, const char *text, bool *ret_is_stale);
 /* Remove the record with all that belongs to it. */
 enum cron_stored cron_remove(struct client *c, const char *name);
 /* Make each `coordctl cron` with the prefix of this name read its records again. */

@@ -17,6 +17,7 @@
 #include "ctl/run/signals.h"
 
 #define WAIT_MAX_S 60  /* arbitrary */
+#define WAIT_LATE_S 3  /* after the job's deadline: well below CRON_PATIENCE_MS */
 #define PLANNER_MS 500 /* about a round; arbitrary */
 
 struct turn {
@@ -213,6 +214,7 @@ static void run(struct turn *t)
 	char time[48];
 
 	/* Another turn notices if this run takes too long. */
+	cron_watch(m->service, m->job, CRON_RECORDED, cron_deadline(&t->state));
 	cron_wish(m->service, m->job, cron_overdue_at(&t->state));
 	cron_notify_soon(m->service, m->job, &t->state);
 	cron_say(m->job->is.name, "runs for %s",
@@ -235,12 +237,14 @@ static void run(struct turn *t)
 	}
 }
 
-/* A wait for a lock is limited, because a job that hangs must be reported. */
+/* A wait for a lock is limited, because a job that hangs must be reported, and the watchdog must
+ * hear of a run elsewhere. */
 static uint64_t wait_ms_of(const struct turn *t)
 {
 	const int64_t overdue_at = cron_overdue_at(&t->state), now = cron_now();
+	const int64_t wait_s = overdue_at > now ? MIN(overdue_at - now, WAIT_MAX_S) : WAIT_MAX_S;
 
-	return (uint64_t)(overdue_at > now ? MIN(overdue_at - now, WAIT_MAX_S) : WAIT_MAX_S) * 1000;
+	return (uint64_t)MIN(wait_s, MAX(cron_deadline(&t->state) - now, WAIT_LATE_S)) * 1000;
 }
 
 static bool is_current(const struct turn *t)
@@ -380,6 +384,8 @@ static void read_state(struct turn *t)
 		ctl_end(CTL_FAILED);
 	}
 	if (has_line && is_ready(t, &t->state)) {
+		cron_watch(t->command.service, t->command.job, CRON_RECORDED,
+			cron_deadline(&t->state));
 		return;
 	}
 	if (t->runs && cron_has_news(&t->state)) {

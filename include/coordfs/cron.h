@@ -26,4 +26,8 @@
 #define CRON_MARK_REFUSED "@refused"
 #define CRON_MARK_DROPPED "@dropped"
 
+/* After the name of a machine that has the current version. Nodes need not have the bytes of a
+ * value, so its name says this. Of several, the one that was written last counts. */
+#define CRON_CURRENT_ON "@current"
+
 #endif

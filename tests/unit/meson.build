@@ -135,6 +135,7 @@ unit_tests = [
   ['input/cron_plan', 'ctl', [], ['input/cron_world.c']],
   ['input/cron_settings', 'ctl', [], ['input/cron_world.c']],
   ['input/cron_state', 'ctl'],
+  ['input/cron_watchdog', 'ctl'],
   ['input/descendants', 'ctl'],
   ['input/hedge', 'ctl', ['-Wl,--wrap=clock_gettime,--wrap=poll,--wrap=__poll_chk']],
   ['input/hold', 'ctl'],

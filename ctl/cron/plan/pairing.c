@@ -29,7 +29,8 @@ static int likeness(const struct cron_line *old, const struct cron_line *line)
 	if (line->name != NULL && strcmp(old->name, line->name) == 0) {
 		return old->left == 0 || cron_has_traits(old) ? SAME_NAME : 0;
 	}
-	if (old->is_shared || !share(old, line, CRON_COMMAND)) {
+	if (old->is_shared || !share(old, line, CRON_COMMAND) ||
+		(line->is_named && (old->left != 0 || !share(old, line, CRON_VARIABLES)))) {
 		return 0;
 	}
 	return 1 + 2 * share(old, line, CRON_SCHEDULE) + share(old, line, CRON_VARIABLES);
@@ -73,7 +74,8 @@ void cron_pair(struct cron_lines before, struct cron_lines gone, struct cron_lin
 	for (struct cron_line *line = after.at; line < after.at + after.n; line++) {
 		struct cron_line *old = line->partner == NULL ? only_similar(before, line) : NULL;
 
-		if (old != NULL && !old->is_shared && only_similar(after, old) == line) {
+		if (old != NULL && !line->is_named && !old->is_shared &&
+			only_similar(after, old) == line) {
 			old->partner = line;
 			line->partner = old;
 		}

@@ -1,8 +1,9 @@
 /*
  * pairing.h - which line of an edited crontab continues which job. Without I/O.
  *
- * A line continues the job with its name, or else the one with its command. If exactly one line of
- * a schedule and program has gone, and exactly one has come, that is the same job too.
+ * A line with a `# name:` continues the job of that name, or else the line that had its command and
+ * its variables. Any other line continues the job with its command, or else the only line of its
+ * schedule and program that has gone, if it is the only one that has come.
  */
 #ifndef COORDFS_CTL_CRON_PAIRING_H
 #define COORDFS_CTL_CRON_PAIRING_H
@@ -25,6 +26,7 @@ struct cron_line {
 	const char *name;                /* borrowed; NULL: the user has given none */
 	uint32_t traits[CRON_TRAITS];    /* hashes; 0: unknown */
 	const struct cron_line *partner; /* in the other version; NULL: none */
+	bool is_named;                   /* by a comment */
 	bool is_shared; /* another crontab has this job too, so it cannot get another name */
 	/* Of a line that has gone: */
 	int64_t gone_at;

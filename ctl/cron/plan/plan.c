@@ -54,17 +54,26 @@ static bool note_orphaned(const struct planner *p)
 	return since != 0 && p->view->now - since >= CRON_RESTART_S;
 }
 
-/* An edit is late if the cluster was away, or if the file is older than the restore. */
+/* Has this machine run the crontab before? Otherwise another cron may have had its jobs. */
+static bool is_known(const struct planner *p)
+{
+	return p->is_named ? planner_value(p, p->own->name, CRON_LAST_VERSION)->text != NULL
+			   : p->version.json != NULL;
+}
+
+/* An edit is late if the cluster or the service was away, or if the file is older than the restore.
+ */
 static struct cron_claim claim_of(const struct planner *p, bool is_edit)
 {
 	const struct cron_copy *own = p->own;
 	const int64_t now = p->view->now, restored = p->view->restored;
+	const int64_t unsent = own->unsent - (own->unsent != 0 && is_known(p) ? own->age_s : 0);
 	struct cron_claim claim = {own->tab, own->version, now, is_edit};
 
 	if (restored != 0 && own->written <= restored && restored <= now) {
 		claim.since = own->written;
-	} else if (now - own->unsent > CRON_LATE_S) {
-		claim.since = own->unsent;
+	} else if (now - unsent > CRON_LATE_S) {
+		claim.since = unsent;
 	}
 	return claim;
 }
@@ -241,14 +250,12 @@ static bool has_new_edit(const struct planner *p)
 		       planner_value(p, p->own->name, CRON_LAST_VERSION), hash_text(p, text));
 }
 
-static void revert(const struct planner *p, const struct cron_claim *claim)
+static void claim_other(const struct planner *p, const struct cron_claim *claim, bool is_older)
 {
 	cJSON *next = cron_version_next(&p->version, claim);
-	const struct cron_job *job = crontab_notifying_job(claim->tab);
 
-	if (job != NULL) {
-		(void)cJSON_AddStringToObject(
-			next, "reverted", ctl_text(cron_item(next, "names"), job->is.name));
+	if (is_older) {
+		cron_version_note_rollback(next, &p->version, claim->tab, p->own->host);
 	}
 	planner_write_version(p, next);
 }
@@ -258,7 +265,7 @@ static void claim_named(struct planner *p)
 {
 	const struct cron_version *v = &p->version;
 	const struct cron_claim claim = claim_of(p, has_new_edit(p));
-	const int age = cron_version_age(v, claim.hash);
+	const int age = cron_version_age(v, claim.hash), current_age = cron_version_age(v, v->hash);
 
 	if (p->is_blocked || planner_has_step(p)) {
 		return;
@@ -271,10 +278,10 @@ static void claim_named(struct planner *p)
 		if (v->serial == 0 || (claim.is_edit && age != 0)) {
 			planner_write_version(p, cron_version_next(v, &claim));
 		}
-	} else if (claim.is_edit || age < cron_version_age(v, v->hash)) {
-		planner_write_version(p, cron_version_next(v, &claim));
+	} else if (claim.is_edit || age < current_age) {
+		claim_other(p, &claim, age > current_age && age < CRON_VERSIONS_MAX);
 	} else if (!is_outranked(p) && note_orphaned(p)) {
-		revert(p, &claim);
+		claim_other(p, &claim, true);
 	}
 	count_as_edit(p, p->key);
 }

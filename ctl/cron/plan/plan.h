@@ -20,6 +20,7 @@
 #define CRON_KEEP_S (INT64_C(7) * 24 * 3600) /* a job without a line */
 #define CRON_RESTART_S 15                    /* three times RestartSec of coordfs-cron@.service */
 #define CRON_LATE_S 15                       /* for an edit: more than an election takes */
+#define CRON_OUTDATED_MINUTES 10             /* more than a deploy takes */
 #define CRON_DETAIL_BYTES 1024
 
 /* This machine's copy of the crontab. All is borrowed. */
@@ -33,10 +34,12 @@ struct cron_copy {
 	const cJSON *former; /* its keys: other prefixes under which the machine has run the file */
 	int64_t written;     /* when this machine has got the file */
 	int64_t unsent;      /* when it has read the first edit since its last round; or 0 */
+	int64_t age_s;       /* of the file at that time, if the service has started with it */
 };
 
-/* A write happens only while the value, its `guard` and the step's `guard` are as in the view. The
- * writes of one step do not depend on each other. */
+/* A write or removal happens only while the value is as in the view. The step's `guard` and its own
+ * are compared with the view before that, in requests of their own, so they may have changed since.
+ * The writes of one step do not depend on each other. */
 struct cron_write {
 	char name[CRON_KEY_BYTES];
 	char guard[CRON_KEY_BYTES]; /* "": none */
@@ -75,8 +78,10 @@ struct cron_step {
 	cJSON *jobs;       /* owned: its keys are the jobs of the lines; none if outdated */
 	cJSON *unattended; /* owned: other jobs, about which this machine is to notify */
 	bool is_current;
-	bool is_orphaned;  /* the machine waits for an edit that no running machine has */
-	bool must_restart; /* its own edit is not stored, which takes a first round */
+	bool is_orphaned;       /* the machine waits for an edit that no running machine has */
+	bool must_restart;      /* its own edit is not stored, which takes a first round */
+	int64_t outdated_since; /* 0: the copy is current */
+	char current_on[CRON_HOST_MAX + 1]; /* then: a machine with the current version; or "" */
 	char warnings[CRON_WARNINGS][CRON_DETAIL_BYTES]; /* "": none */
 	char obstacle[CRON_DETAIL_BYTES]; /* keeps a line from running, and no record says so */
 };

@@ -125,24 +125,15 @@ static bool copy_log(const struct planner *p, const char *from, const char *to)
 static void deliver(
 	struct planner *p, const char *from, const char *to, const struct cron_state *decider)
 {
-	const bool is_guessed = cron_item(part(p, "guessed"), to) != NULL;
 	struct cron_state closed = *planner_record(p, from);
 	struct cron_state s = *planner_record(p, to);
 	char message[CRON_KEY_BYTES];
 
 	/* A job that gets its name back during a run has the later log there. */
 	if (strcmp(closed.predecessor, to) == 0 || copy_log(p, from, to)) {
-		if (is_guessed) {
-			/* The user has asked for neither this name nor this command. */
-			cron_cancel_request(&closed, p->view->now);
-		}
 		cron_inherit(&s, to, &closed, from);
 		if (decider != NULL) {
 			cron_take_decision(&s, decider);
-		}
-		if (s.paused && is_guessed) {
-			s.held = true;
-			s.notices |= CRON_NOTICE_HELD;
 		}
 		(void)snprintf(message, sizeof message, "takes over the job %.240s", from);
 		planner_write_record(p, to, &s, message);
@@ -324,11 +315,13 @@ static void open_job(struct planner *p, size_t i, bool is_new)
 	const struct cron_line *line = &p->version.jobs.at[i];
 	struct cron_state s = *planner_record(p, line->name);
 	const struct cron_state *twin = NULL;
-	const int64_t since = p->version.since;
+	const int64_t since = p->version.since, from = since != 0 ? since : p->version.at;
 	bool follows;
 
 	if (cron_may_reopen(p, line->name)) {
-		cron_reopen(&s, since != 0 ? since : p->view->now);
+		cron_reopen(&s, from != 0 ? from : p->view->now);
+		/* With the text of before the rename, a late write could close the record again. */
+		s.moves += p->is_named;
 	}
 	/* A machine of 0.6.0 makes the record without waiting for this stage. */
 	if (s.moved || (cron_is_active(&s) && (!p->is_named || s.last.result != CRON_NO_RUN))) {
@@ -345,7 +338,7 @@ static void open_job(struct planner *p, size_t i, bool is_new)
 	/* A report alone is no reason to hold up the other jobs. */
 	if (follows || twin != NULL || s.awaited_token != 0 ||
 		(since != 0 && planner_value(p, line->name, "")->outcome != CRON_BLOCKED)) {
-		s.from = MAX(s.from, since != 0 ? since : p->version.at);
+		s.from = MAX(s.from, from);
 		planner_write_record(p, line->name, &s, "");
 	}
 }
@@ -369,6 +362,9 @@ static void note_revert(struct planner *p)
 		struct cron_state s = *planner_record(p, job);
 
 		s.notices |= CRON_NOTICE_REVERTED;
+		if (s.from == 0) { /* the job may have gone before it had a record */
+			s.from = p->version.at;
+		}
 		planner_write_record(p, job, &s, "goes on with an older version of the crontab");
 	}
 }
@@ -379,7 +375,6 @@ static void finish(struct planner *p)
 		cJSON *version = cJSON_Duplicate(p->version.json, true);
 
 		cJSON_DeleteItemFromObjectCaseSensitive(version, "predecessors");
-		cJSON_DeleteItemFromObjectCaseSensitive(version, "guessed");
 		cJSON_DeleteItemFromObjectCaseSensitive(version, "added");
 		cJSON_DeleteItemFromObjectCaseSensitive(version, "reverted");
 		planner_write_version(p, version);

@@ -7,6 +7,7 @@
 
 #include "ctl/cron/hash.h"
 #include "ctl/ctl.h"
+#include "ctl/http/client.h"
 
 static cJSON *traits_json(const struct cron_line *line)
 {
@@ -138,6 +139,7 @@ struct cron_lines cron_lines_of(const struct crontab *tab)
 			variables ^= cron_hash(tab->variables[n]) ^ overridden_by(tab, n);
 		}
 		lines.at[i].name = job->is_named ? job->is.name : NULL;
+		lines.at[i].is_named = job->is_named;
 		traits[CRON_COMMAND] = job->hash;
 		traits[CRON_FIRST_WORD] = hash_of_word(job->command);
 		traits[CRON_SCHEDULE] = cron_hash(job->schedule.text);
@@ -196,11 +198,6 @@ static void add_job(cJSON *next, const struct cron_version *v, const struct cron
 	if (old != NULL && strcmp(old->name, name) != 0) {
 		(void)cJSON_AddStringToObject(cron_item(next, "predecessors"), name, old->name);
 	}
-	if (old != NULL && job->is_named &&
-		(old->traits[CRON_COMMAND] != job->hash || old->left != 0) &&
-		strcmp(cron_short_name(old->name), cron_short_name(name)) != 0) {
-		(void)cJSON_AddTrueToObject(cron_item(next, "guessed"), name);
-	}
 	if (old == NULL || old->left != 0) {
 		(void)cJSON_AddBoolToObject(cron_item(next, "added"), name, old == NULL);
 	}
@@ -253,9 +250,16 @@ static void add_gone(cJSON *next, struct cron_lines before, struct cron_lines af
 	}
 }
 
+static uint32_t hash_of_name(const struct crontab *tab)
+{
+	char variable[sizeof "CRONTAB_NAME=" + sizeof tab->prefix];
+
+	return XXH32(variable, (size_t)sprintf(variable, "CRONTAB_NAME=%s", tab->prefix) - 1, 0);
+}
+
 cJSON *cron_version_next(const struct cron_version *v, const struct cron_claim *claim)
 {
-	static const char *const objects[] = {"names", "jobs", "predecessors", "guessed", "added"};
+	static const char *const objects[] = {"names", "jobs", "predecessors", "added"};
 	const struct crontab *tab = claim->tab;
 	const struct cron_lines after = cron_lines_of(tab);
 	cJSON *next = cJSON_CreateObject();
@@ -266,6 +270,7 @@ cJSON *cron_version_next(const struct cron_version *v, const struct cron_claim *
 	if (claim->is_edit && claim->since != 0) {
 		(void)cJSON_AddNumberToObject(next, "since", (double)claim->since);
 	}
+	(void)body_add(next, "rollback", cJSON_GetStringValue(cron_item(v->json, "rollback")));
 	add_hashes(next, v, claim);
 	for (size_t i = 0; i < ARRAY_SIZE(objects); i++) {
 		(void)cJSON_AddObjectToObject(next, objects[i]);
@@ -273,6 +278,10 @@ cJSON *cron_version_next(const struct cron_version *v, const struct cron_claim *
 	/* Copies without a name share no version, so the line alone must give the job's name. */
 	for (size_t i = 0; i < after.n && (claim->gets_name || tab->prefix[0] == '\0'); i++) {
 		after.at[i].name = cron_short_name(tab->jobs[i].is.name);
+	}
+	/* The name of the crontab is no edit of a line's variables. */
+	for (size_t i = 0; i < v->jobs.n && claim->gets_name; i++) {
+		v->jobs.at[i].traits[CRON_VARIABLES] ^= hash_of_name(tab);
 	}
 	cron_pair(v->jobs, v->gone, after);
 	for (size_t i = 0; i < after.n; i++) {
@@ -282,4 +291,33 @@ cJSON *cron_version_next(const struct cron_version *v, const struct cron_claim *
 	add_gone(next, v->jobs, after);
 	free(after.at);
 	return next;
+}
+
+/* --- rollbacks ------------------------------------------------------------------------- */
+
+/* A job that stops notifies, since any machine does that for it, and the older version may have no
+ * CRON_NOTIFY. */
+void cron_version_note_rollback(
+	cJSON *next, const struct cron_version *v, const struct crontab *tab, const char *host)
+{
+	const struct cron_job *job = crontab_notifying_job(tab);
+	const char *notifier =
+		job != NULL ? ctl_text(cron_item(next, "names"), job->is.name) : NULL;
+	struct cron_name_list stop = {"none"}, start = {"none"};
+	CLEANUP(freep) char *text = NULL;
+
+	for (size_t i = 0; i < v->jobs.n; i++) {
+		if (v->jobs.at[i].partner == NULL) {
+			notifier = stop.len == 0 ? v->jobs.at[i].name : notifier;
+			cron_list_name(&stop, v->jobs.at[i].name);
+		}
+	}
+	CRON_EACH (added, cron_item(next, "added")) {
+		cron_list_name(&start, added->string);
+	}
+	NEED_MEMORY(asprintf(&text, "the copy on %s.\nJobs that stop: %s.\nJobs that start: %s",
+			    host, stop.text, start.text) >= 0);
+	cJSON_DeleteItemFromObjectCaseSensitive(next, "rollback");
+	(void)body_add(next, "rollback", text);
+	(void)body_add(next, "reverted", notifier);
 }

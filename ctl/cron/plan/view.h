@@ -40,6 +40,7 @@ struct cron_view {
 	int64_t restored; /* when the cluster was made from a backup; or 0 */
 	/* Since when all rounds have ended with cron_step.is_orphaned; 0: the last one has not. */
 	int64_t orphaned_since;
+	int64_t outdated_since; /* as in the last step of the last round */
 	bool is_first; /* the first round since the file was read: only then is an edit news */
 	bool is_idle;  /* nothing was announced since the last round, whose records these are */
 };

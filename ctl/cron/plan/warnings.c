@@ -50,6 +50,10 @@ static void warn_of_copies(const struct planner *p)
 		return;
 	}
 	if (p->is_named) {
+		const int64_t claimed = p->version.at != 0 ? p->version.at : p->view->now;
+
+		p->step->outdated_since =
+			p->view->outdated_since != 0 ? p->view->outdated_since : claimed;
 		WARN(p, CRON_WARN_OUTDATED, "no running machine has the current version");
 	}
 	for (struct cron_other o = {p->own->tab->prefix}; cron_next_other(p, &o);) {
@@ -57,9 +61,14 @@ static void warn_of_copies(const struct planner *p)
 			warn_of_shared(p, o.list, o.host);
 		} else if (o.is_running && !p->is_named && !o.has_same_path) {
 			warn_of_shared(p, cron_item(o.post->json, "jobs"), o.host);
-		} else if (o.is_running && o.version != p->own->version) {
-			WARN(p, p->is_named ? CRON_WARN_OUTDATED : CRON_WARN_DIFFERS,
-				"%.400s differs from the copy on %.64s", p->own->path, o.host);
+		} else if (o.is_running && !p->is_named && o.version != p->own->version) {
+			WARN(p, CRON_WARN_DIFFERS, "%.400s differs from the copy on %.64s",
+				p->own->path, o.host);
+		} else if (o.is_running && p->is_named && o.version == p->version.hash) {
+			WARN(p, CRON_WARN_OUTDATED,
+				"%.400s differs from the copy on %.64s, which is current",
+				p->own->path, o.host);
+			memcpy(p->step->current_on, o.host, sizeof o.host);
 		}
 	}
 }
@@ -143,6 +152,13 @@ static void find_obstacle(const struct planner *p)
 			step->obstacle, sizeof step->obstacle, "the cluster refuses to store it");
 	} else if (step->warnings[CRON_WARN_SHARED][0] != '\0') {
 		memcpy(step->obstacle, step->warnings[CRON_WARN_SHARED], sizeof step->obstacle);
+	} else if (step->outdated_since != 0 && !step->is_orphaned &&
+		   p->view->now - step->outdated_since >= CRON_OUTDATED_MINUTES * INT64_C(60)) {
+		(void)snprintf(step->obstacle, sizeof step->obstacle,
+			"another version has been current for %d minutes, so this machine starts "
+			"no "
+			"jobs. 'coordctl status' names a machine with that version",
+			CRON_OUTDATED_MINUTES);
 	}
 }
 

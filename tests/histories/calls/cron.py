@@ -93,7 +93,8 @@ class Cron(Caller):
 
 
 class NamedCron(Cron):
-    """Each machine has its own copy, and edits the command or the name of its line now and then."""
+    """Each machine has its own copy, and edits its line now and then: the command, or else the name. An edit of both
+    would make another job."""
 
     tab = "shop"
     user = 4711
@@ -108,9 +109,10 @@ class NamedCron(Cron):
         self.marks.chmod(0o666)
 
     def edit(self, release):
-        name = self.random.choice(["", "", "# name: a", "# name: b"])
+        renames = self.mix.seed % 2 == 1
+        name = self.random.choice(["", "", "# name: a", "# name: b"]) if renames else ""
         line = CRONTAB.format(every=EVERY_S, longest=LONGEST_S, marks=self.marks).replace("# name: tick", name)
-        self.crontab.write_text(f"CRONTAB_NAME={self.tab}{line.rstrip()} # {release}\n")
+        self.crontab.write_text(f"CRONTAB_NAME={self.tab}{line.rstrip()} # {0 if renames else release}\n")
 
     def jobs(self):
         names = [json.loads(line)["name"] for line in self.coordctl("--json", "cron", "list").splitlines()]

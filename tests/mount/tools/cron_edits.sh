@@ -79,7 +79,7 @@ remove_line_during_run() {
 
 a_stopped_run_without_a_line_is_told() {
 	remove_line_during_run
-	appears 2 cron_schedule 'crontab shop on n1: this copy is not the current'
+	appears 2 cron_schedule 'crontab shop on n1: the copies differ'
 	stop 1
 	wait_until 70 grep 'on n1: stopped' news
 	lines_are told "shop/save failed"
@@ -159,6 +159,44 @@ the_others_go_on_while_a_canary_finishes_its_run() {
 	results_are long "done"
 }
 
+# Checks L24.
+a_machine_that_undoes_a_deploy_is_told() {
+	local version=once-per-cron.shop/current@version
+	begin
+	write a CRONTAB_NAME=shop "$NOTIFY" '# name: mailing' "$NEVER true" && cp a b
+	serve 1 a
+	wait_until 10 job_is shop/mailing true
+	write a CRONTAB_NAME=shop "$NOTIFY" '# name: save' "$NEVER date"
+	wait_until 10 job_is shop/save true
+	serve 2 b
+	wait_until 10 grep -x 'Jobs that start: shop/mailing.' news
+	grep 'goes on with an older version: the copy on n2' news
+	grep -x 'Jobs that stop: shop/save.' news
+	appears 3 cron_schedule 'crontab shop on n1: the copies differ.* the copy on "n2"'
+	wait_until 10 eval 'ctl get once-per-cron.shop/save | tail -n 1 | jq -e ".notices == null"'
+	stop 1
+	ctl get $version | jq -c '.at -= 600' | ctl put $version
+	serve 1 a
+	wait_until 10 grep 'on n1 does not run as written: another version has been current for 10 minutes' news
+	lines_are told "shop/save missed $PWD/a missed"
+}
+
+a_notification_that_fails_waits_for_a_minute_on_all_machines() {
+	local began=$SECONDS
+	begin
+	write crontab 'CRON_NOTIFY=echo >>tries; false' '# name: tick' '@every 1s echo >>ticks; false'
+	serve 1 && serve 2
+	wait_until 10 test -s tries
+	ticks_on && ticks_on
+	stop 1 2
+	test "$(wc -l <tries)" -le $((1 + (SECONDS - began) / 59))
+	ctl get once-per-cron/tick | sed -E "s/(\"notify_at\":)[0-9]+/\1$((EPOCHSECONDS + 2))/" | ctl put once-per-cron/tick
+	rm tries
+	serve 1
+	wait_until 10 test -s tries
+	stop 1
+}
+
 a_name_that_is_refused_is_told_and_can_be_taken_back() {
 	begin
 	write crontab "$NOTIFY" '# name: save' "$NEVER true"
@@ -215,4 +253,5 @@ cluster_up 3 --http-token "$work/tokens"
 run_cases new_lines_wait_for_the_run_of_a_similar_one a_job_is_renamed_twice_during_a_run_that_is_lost \
 	a_failure_is_told_by_a_machine_that_is_outdated_meanwhile a_job_returns_with_its_line the_others_go_on_when_a_canary_leaves \
 	the_others_go_on_while_a_canary_finishes_its_run a_stopped_run_without_a_line_is_told a_lost_run_without_a_line_is_told \
+	a_machine_that_undoes_a_deploy_is_told a_notification_that_fails_waits_for_a_minute_on_all_machines \
 	a_name_that_is_refused_is_told_and_can_be_taken_back a_wrong_file_is_told times_that_a_later_run_makes_up_for_are_skipped

@@ -99,18 +99,32 @@ times_that_the_backup_lacks_are_told() {
 
 # Checks L11.
 times_of_an_edit_in_an_outage_are_told() {
+	local -a jobs=('# name: moved' '@every 2s true' '# name: added' '@every 2s true')
+	local job
 	begin
 	write crontab CRONTAB_NAME=shop "$NOTIFY" '# name: moved' "$NEVER true"
-	serve 1
+	sed s/=shop/=rebooted/ crontab >other
+	serve 1 && serve 2 other
 	wait_until 10 job_is shop/moved true
-	mc stop 1
-	write crontab CRONTAB_NAME=shop "$NOTIFY" '# name: moved' '@every 2s true' '# name: added' '@every 2s true'
+	wait_until 10 job_is rebooted/moved true
+	mc stop 1 && mc stop 2
+	write crontab CRONTAB_NAME=shop "$NOTIFY" "${jobs[@]}"
+	write other CRONTAB_NAME=rebooted "$NOTIFY" "${jobs[@]}"
 	wait_until 10 grep 'has 2 jobs' said1
 	wait_until 20 has_passed $((EPOCHSECONDS + 16))
+	stop 2
 	mc up
-	wait_until 30 grep -x 'shop/moved missed' told
-	wait_until 30 grep -x 'shop/added missed' told
-	stop 1
+	serve 2 other
+	for job in {shop,rebooted}/{moved,added}; do
+		wait_until 30 grep -x "$job missed" told
+	done
+	stop 1 2
+}
+
+# Checks L11.
+each_fault_of_each_request_of_a_turn_is_told() {
+	begin
+	"$SOURCE/tests/mount/tools/cron_faults.py" "$BUILD/coordctl" "127.0.0.1:$((port + 16))" "$work/token" $((60 * SLOW))
 }
 
 a_token_that_is_refused_at_the_start_is_told() {
@@ -134,4 +148,4 @@ a_token_that_is_refused_at_the_start_is_told() {
 )
 cluster_up 3 --http-token "$work/tokens"
 run_cases each_long_outage_is_told_once a_service_that_starts_in_an_outage_tells_until_that_works times_that_the_backup_lacks_are_told \
-	times_of_an_edit_in_an_outage_are_told a_token_that_is_refused_at_the_start_is_told
+	times_of_an_edit_in_an_outage_are_told a_token_that_is_refused_at_the_start_is_told each_fault_of_each_request_of_a_turn_is_told

@@ -29,7 +29,7 @@ a_line_stays_one_job_through_its_name_and_its_edits() {
 	cp a b
 	goes 3 cron_schedule
 	write a CRONTAB_NAME=shop "$tick second"
-	appears 3 cron_schedule 'crontab shop on n2: this copy is not the current version'
+	appears 3 cron_schedule 'crontab shop on n2: the copies differ.* the copy on "n1"'
 	wait_until 20 test -e second
 	rm first
 	stop 2 && serve 2 b # a restart is no edit
@@ -61,7 +61,7 @@ the_user_decides_where_the_pause_of_an_edited_line_goes() {
 	ctl cron pause "$name"
 	ctl cron resume "$other"
 	goes 2 cron_schedule
-	write crontab CRONTAB_NAME=shop '# name: purge' "$NEVER echo purge more" '# name: other' "$NEVER echo other"
+	write crontab CRONTAB_NAME=shop "$NOTIFY" '# name: purge' "$NEVER echo purge more" '# name: other' "$NEVER echo other"
 	wait_until 20 jobs_are "shop/other shop/purge"
 	wait_until 10 job_is shop/purge '.state == "paused"'
 	job_is shop/other '.state == "well"'
@@ -135,7 +135,7 @@ an_edit_counts_when_its_machine_returns() {
 	serve 1 a
 	wait_until 10 job_is shop/save true
 	serve 2 b
-	appears 3 cron_schedule 'crontab shop on n1: this copy is not the current version'
+	appears 3 cron_schedule 'crontab shop on n1: the copies differ.* the copy on "n2"'
 	cp a b
 	goes 3 cron_schedule
 	start shop/save

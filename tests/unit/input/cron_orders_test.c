@@ -2,10 +2,10 @@
  * cron_orders_test.c - two machines and three edits of a crontab, in all orders.
  *
  * At first both machines have one job, "x 0", which is paused and still runs. Each edit reaches
- * either machine at any moment. Between any two writes the other machine may act, and one machine
+ * either machine at any moment. Between any two requests the other machine may act, and one machine
  * may crash. Each state is visited once.
  *
- *   CRON_STORIES  how many of the stories are tried at most (default 3)
+ *   CRON_STORIES  how many of the stories are tried at most (default 4)
  */
 #include "tests/unit/input/cron_world.h"
 
@@ -23,16 +23,19 @@ struct story {
 	bool ends_early; /* the run may end at any moment, and not only after the edits */
 };
 
-#define SHORT_STORIES 3
+#define SHORT_STORIES 4
 
 static const struct story stories[] = {
 	{"commands without any name", true, {X(0), X(1), X(2), X(0)}},
-	{"renames, and back", true, {SHOP A X(0), SHOP B X(0), SHOP X(1), SHOP A X(2)}},
-	{"a line without any name returns", true, {X(0), "#\n", X(0), A X(0)}, true},
+	{"renames, and back", true, {SHOP A X(0), SHOP B X(0), SHOP X(0), SHOP A X(0)}},
+	{"a line returns, and gets a name", false, {X(0), "#\n", X(0), A X(0)}, true},
+	{"a line without any name returns", true, {X(0), "#\n", X(0), X(0)}, true},
+	{"other jobs, and a rollback", true, {SHOP A X(0), SHOP B X(1), SHOP X(2), SHOP A X(0)}},
 	{"a line splits, goes and returns", true, {SHOP X(0), SHOP X(1) X(2), SHOP, SHOP X(0)}},
 	{"the crontab gets a name", true, {X(0), X(1), X(2), SHOP X(2)}},
 	{"releases of several lines", false, {SHOP X(0), SHOP X(1), SHOP X(2) X(3), SHOP X(4)}},
-	{"three renames", true, {SHOP X(0), SHOP A X(1), SHOP B X(1), SHOP A X(2)}},
+	{"three renames", true, {SHOP X(0), SHOP A X(0), SHOP B X(0), SHOP A X(0)}},
+	{"names and commands", false, {SHOP X(0), SHOP A X(1), SHOP B X(1), SHOP A X(2)}},
 	{"the run ends between renames", true, {X(0), X(1), X(2), X(0)}, true},
 };
 
@@ -259,9 +262,62 @@ static void no_order_doubles_a_job_or_loses_its_pause_its_run_or_its_log(void **
 	}
 }
 
+/* The first machine removes a job whose week is over, while the second brings its line back. */
+static void visit_return(struct search *s, const struct position *p) /* NOLINT(misc-no-recursion) */
+{
+	const struct cron_state job = world_record(&p->world, "shop/a");
+
+	if (p->has_ended) {
+		s->ends++;
+		expect(&p->world, job.last.result == CRON_FAILED, "the record has the new run");
+		expect(&p->world,
+			strcmp(ctl_text(p->world.values, "shop/a" CRON_RUNS), "failed") == 0,
+			"the log has the new run");
+	}
+	for (int event = 0; event < 3; event++) {
+		struct position next = *p;
+
+		next.world = world_copy(&p->world);
+		if (event < 2) {
+			(void)world_step(&next.world, event);
+		} else if (p->edits == 0) {
+			world_load(&next.world, 1, SHOP A X(0));
+			next.edits++;
+		} else if (!p->has_ended && cron_is_active(&job)) {
+			world_begin_run(&next.world, "shop/a");
+			world_end_run(&next.world, "shop/a", CRON_FAILED);
+			next.has_ended = true;
+		}
+		if (is_new(s, &next)) {
+			visit_return(s, &next);
+		}
+		world_fini(&next.world);
+	}
+}
+
+static void no_order_removes_a_job_that_has_returned(void **state)
+{
+	struct position p = {world_new()};
+	struct search s = {0};
+
+	world_load(&p.world, 0, SHOP A X(0));
+	world_settle(&p.world);
+	world_begin_run(&p.world, "shop/a");
+	world_end_run(&p.world, "shop/a", CRON_DONE);
+	world_load(&p.world, 0, SHOP);
+	world_load(&p.world, 1, SHOP);
+	world_settle(&p.world);
+	p.world.now += CRON_KEEP_S;
+	visit_return(&s, &p);
+	assert_true(s.ends > 0);
+	TABLE_FREE(s.seen);
+	world_fini(&p.world);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(no_order_removes_a_job_that_has_returned),
 		cmocka_unit_test(no_order_doubles_a_job_or_loses_its_pause_its_run_or_its_log)};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

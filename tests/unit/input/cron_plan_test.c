@@ -7,6 +7,7 @@
 #define HOUR 3600
 #define X(arg) "@every 1h x " #arg "\n"
 #define A "# name: a\n"
+#define B "# name: b\n"
 
 static struct world w;
 static const char *head; /* of each crontab */
@@ -84,7 +85,7 @@ static void deploy_used(const char *lines)
 static void assert_used(void)
 {
 	assert_true(record(0).paused && !record(0).held);
-	assert_int_equal(record(0).notices, 0);
+	assert_int_equal(record(0).notices & ~(unsigned)CRON_NOTICE_REVERTED, 0);
 	assert_int_equal(record(0).last.result, CRON_DONE);
 	assert_string_equal(value(0, CRON_RUNS), "done");
 	assert_int_equal(w.machines[0].warnings, 0);
@@ -114,7 +115,8 @@ static void a_job_is_kept_for_a_week(void **state)
 	pass(CRON_KEEP_S);
 	CRON_EACH (each, w.values) {
 		assert_null(strstr(each->string, "x-"));
-		assert_null(strstr(each->valuestring, "x-"));
+		assert_null(strstr(each->valuestring, "\"x-"));
+		assert_null(strstr(each->valuestring, "\"shop/x-"));
 	}
 }
 
@@ -133,51 +135,131 @@ static void a_pause_passes_to_similar_lines_once(void **state)
 	assert_false(record(0).paused || record(1).paused);
 }
 
-static void a_pause_that_passes_to_another_name_and_command_is_notified(void **state)
+static void a_name_continues_only_its_own_job_or_a_plain_rename(void **state)
 {
-	deploy_used(A X(0));
-	deploy(0, A X(1));
-	deploy(0, "# name: b\n" X(1));
+	static const struct {
+		const char *before, *between, *after;
+		bool continues, is_similar;
+	} edits[] = {
+		{A X(0), NULL, "V=1\n" A "@daily y\n", true},
+		{A X(0), "", A X(1), true},
+		{A X(0), NULL, B X(0), true},
+		{A X(0), NULL, B "@daily x 0\n", true},
+		{X(0), NULL, B X(0), true},
+		{A X(0), NULL, X(1), true},
+		{A X(0), NULL, B X(1), false, true},
+		{X(0), NULL, B X(1), false, true},
+		{A X(0), NULL, "V=1\n" B X(0), false, true},
+		{A X(0), "", B X(0), false, true},
+		{A X(0), NULL, "V=1\n" B "@daily x 0\n"},
+		{A X(0), NULL, B "@every 1h y\n"},
+	};
+
+	for (size_t i = 0; i < ARRAY_SIZE(edits); i++) {
+		world_fini(&w);
+		w = world_new();
+		deploy_used(edits[i].before);
+		if (edits[i].between != NULL) {
+			deploy(0, edits[i].between);
+		}
+		deploy(0, edits[i].after);
+		if (!edits[i].continues) {
+			assert_int_equal(record(0).paused, edits[i].is_similar);
+			assert_int_equal(
+				record(0).notices, edits[i].is_similar ? CRON_NOTICE_HELD : 0);
+			assert_int_equal(record(0).last.result, CRON_NO_RUN);
+			assert_string_equal(value(0, CRON_RUNS), "");
+			world_pause(&w, job(0), false);
+			deploy(0, edits[i].before);
+		}
+		assert_used();
+	}
+}
+
+static void a_job_and_its_crontab_can_get_their_names_at_once(void **state)
+{
+	deploy_used("V=1\n" X(0));
+	head = SHOP;
+	deploy(0, "V=1\n" A X(0));
 	assert_used();
-	deploy(0, "# name: c\n" X(2));
-	assert_true(record(0).paused);
-	assert_int_equal(record(0).notices, CRON_NOTICE_HELD);
-	assert_int_equal(w.machines[0].warnings, 1 << CRON_WARN_HELD);
-	world_pause(&w, job(0), false);
-	deploy(0, "# name: d\n" X(3));
-	assert_true(runs(0));
-	assert_int_equal(w.machines[0].warnings, 0);
 }
 
-static void a_kept_pause_that_passes_to_another_name_is_notified(void **state)
+static void another_name_waits_for_the_run_and_inherits_no_failure_or_request(void **state)
 {
-	deploy_used("DB=old\n" A X(0));
-	deploy(0, "");
-	deploy(0, "DB=new\n# name: b\n@daily x 0\n");
-	assert_true(record(0).paused);
-	assert_int_equal(record(0).notices, CRON_NOTICE_HELD);
-	assert_int_equal(w.machines[0].warnings, 1 << CRON_WARN_HELD);
-}
-
-static void a_request_does_not_pass_to_another_name_and_command(void **state)
-{
-	enum cron_health reason;
+	char old[CRON_KEY_BYTES];
 	struct cron_state s;
 
 	deploy(0, A X(0));
+	(void)snprintf(old, sizeof old, "%s", job(0));
+	world_begin_run(&w, old);
+	world_end_run(&w, old, CRON_FAILED);
+	world_begin_run(&w, old);
 	s = record(0);
 	s.requested = true;
-	world_save(&w, job(0), &s);
-	deploy(0, A X(1));
-	deploy(0, "# name: b\n" X(1));
-	assert_true(record(0).requested);
-	deploy(0, "# name: c\n" X(2));
+	world_save(&w, old, &s);
+	deploy(0, B X(1));
+	assert_string_equal(record(0).awaited, old);
+	assert_int_equal(world_record(&w, old).missed, w.now);
+	world_end_run(&w, old, CRON_FAILED);
+	pass(1);
 	s = record(0);
-	assert_false(s.requested);
-	assert_true(cron_must_notify(&s, &reason));
-	assert_int_equal(reason, CRON_WAS_MISSED);
-	assert_int_equal(s.skipped.first, w.now);
-	assert_int_equal(s.next, START - 1 + HOUR);
+	assert_false(s.requested || cron_has_news(&s));
+	assert_int_equal(s.health, CRON_WELL);
+	assert_int_equal(cron_wake(&s), START - 1 + HOUR);
+}
+
+static void assert_rollback(const char *notifier, const char *text)
+{
+	CLEANUP(json_freep) cJSON *version = cJSON_Parse(ctl_text(w.values, "shop/" CRON_CURRENT));
+
+	assert_int_equal(world_record(&w, notifier).notices, CRON_NOTICE_REVERTED);
+	assert_string_equal(ctl_text(version, "rollback"), text);
+}
+
+static void a_return_to_an_earlier_version_is_notified(void **state)
+{
+	for (int machine = 0; machine < 2; machine++) { /* by an edit, and by a new machine */
+		char text[128];
+
+		world_fini(&w);
+		w = world_new();
+		deploy(0, X(0) A "@daily mail\n");
+		deploy(0, X(0) B "@daily save\n# name: c\n@daily prune\n");
+		assert_int_equal(record(0).notices, 0);
+		deploy(machine, X(0) A "@daily mail\n");
+		assert_true(runs(machine));
+		(void)snprintf(text, sizeof text,
+			"the copy on n%d.\nJobs that stop: shop/b, shop/c.\nJobs that start: "
+			"shop/a",
+			machine);
+		assert_rollback("shop/b", text);
+	}
+}
+
+static void a_return_to_a_version_without_jobs_is_notified(void **state)
+{
+	deploy(0, "");
+	deploy(0, A X(0));
+	deploy(1, "");
+	assert_rollback(
+		"shop/a", "the copy on n1.\nJobs that stop: shop/a.\nJobs that start: none");
+	assert_int_equal(w.machines[1].n_unattended, 1);
+}
+
+static void a_copy_that_stays_outdated_is_an_obstacle(void **state)
+{
+	deploy(0, X(0));
+	deploy(1, X(1));
+	pass(CRON_OUTDATED_MINUTES * 60 - 1);
+	deploy(2, X(2)); /* a further deploy does not begin the time anew */
+	assert_false(w.machines[0].has_obstacle);
+	assert_string_equal(w.machines[0].current_on, "n2");
+	assert_string_equal(w.machines[1].current_on, "n2");
+	pass(1);
+	assert_true(w.machines[0].has_obstacle);
+	assert_false(w.machines[1].has_obstacle || w.machines[2].has_obstacle);
+	deploy(0, X(2));
+	assert_false(w.machines[0].has_obstacle);
 }
 
 static void a_run_without_a_line_is_watched_until_it_ends(void **state)
@@ -243,6 +325,7 @@ enum timing {
 	BEFORE_RESTORE,
 	AFTER_RESTORE,
 	IN_OUTAGE,
+	BEFORE_RESTART, /* in an outage too */
 	TIMINGS
 };
 
@@ -259,12 +342,15 @@ static void check_late_edit(const char *const crontabs[3], enum timing timing)
 	backup = cJSON_Duplicate(w.values, true);
 	w.now += HOUR + 60;
 	load(0, crontabs[timing == AFTER_RESTORE ? 1 : 2]);
-	if (timing != IN_OUTAGE) {
+	if (timing < IN_OUTAGE) {
 		world_settle(&w);
 	}
 	w.now += HOUR + HOUR;
-	if (timing != IN_OUTAGE) {
+	if (timing < IN_OUTAGE) {
 		world_restore(&w, backup);
+	} else if (timing == BEFORE_RESTART) {
+		load(0, crontabs[2]);
+		w.machines[0].age_s = HOUR + HOUR;
 	}
 	pass(1);
 	deploy(0, crontabs[2]);
@@ -278,6 +364,15 @@ static void check_late_edit(const char *const crontabs[3], enum timing timing)
 }
 
 /* Another cron may have run these jobs so far. */
+static void the_first_start_of_a_machine_reports_no_past_time(void **state)
+{
+	load(0, X(0));
+	w.machines[0].age_s = HOUR + HOUR;
+	world_settle(&w);
+	assert_int_equal(missed_at_turn(0), 0);
+}
+
+/* The same holds here, but the lost cluster may have had the jobs too. */
 static void a_file_that_is_older_than_the_restore_runs_no_past_time(void **state)
 {
 	CLEANUP(json_freep) cJSON *empty = cJSON_CreateObject();
@@ -430,9 +525,13 @@ int main(void)
 		BOTH(a_program_is_the_same_in_the_directory_of_another_release),
 		BOTH(a_job_is_kept_for_a_week),
 		BOTH(a_pause_passes_to_similar_lines_once),
-		BOTH(a_pause_that_passes_to_another_name_and_command_is_notified),
-		BOTH(a_kept_pause_that_passes_to_another_name_is_notified),
-		BOTH(a_request_does_not_pass_to_another_name_and_command),
+		BOTH(a_name_continues_only_its_own_job_or_a_plain_rename),
+		BOTH(another_name_waits_for_the_run_and_inherits_no_failure_or_request),
+		BOTH(the_first_start_of_a_machine_reports_no_past_time),
+		UNNAMED(a_job_and_its_crontab_can_get_their_names_at_once),
+		NAMED(a_return_to_an_earlier_version_is_notified),
+		NAMED(a_return_to_a_version_without_jobs_is_notified),
+		NAMED(a_copy_that_stays_outdated_is_an_obstacle),
 		BOTH(a_run_without_a_line_is_watched_until_it_ends),
 		BOTH(a_new_line_waits_for_each_similar_run),
 		BOTH(a_due_time_is_taken_over_or_reported),

@@ -126,7 +126,8 @@ static struct cron_copy copy_of(const struct world *w, int machine, char ret_nam
 	(void)snprintf(
 		ret_name, 64, "%s%.2s-%08x", m->tab->prefix, hosts[machine], cron_hash(path));
 	return (struct cron_copy){m->tab, path, hosts[machine], ret_name, "",
-		cron_version_of(m->tab), .written = m->written, .unsent = m->unsent};
+		cron_version_of(m->tab), .written = m->written, .unsent = m->unsent,
+		.age_s = m->age_s};
 }
 
 static void post(struct world *w, int machine, bool is_running)
@@ -144,7 +145,7 @@ void world_crash(struct world *w, int machine)
 	struct machine *m = &w->machines[machine];
 
 	cJSON_Delete(m->writes);
-	*m = (struct machine){m->tab, m->path, m->written, m->unsent, .is_first = true,
+	*m = (struct machine){m->tab, m->path, m->written, m->unsent, m->age_s, .is_first = true,
 		.writes = cJSON_CreateArray()};
 }
 
@@ -152,6 +153,7 @@ void world_load(struct world *w, int machine, const char *crontab)
 {
 	w->machines[machine].tab = crontab_of(crontab);
 	w->machines[machine].written = w->machines[machine].unsent = w->now;
+	w->machines[machine].age_s = 0;
 	world_crash(w, machine);
 	post(w, machine, true);
 }
@@ -182,6 +184,7 @@ static bool plan(struct world *w, int machine, struct cron_view *view, struct cr
 	view->now = w->now;
 	view->restored = w->restored;
 	view->orphaned_since = m->orphaned_since;
+	view->outdated_since = m->outdated_since;
 	view->is_first = m->is_first;
 	for (cron_plan(&copy, view, ret_step); ret_step->reads->child != NULL;
 		cron_plan(&copy, view, ret_step)) {
@@ -200,6 +203,9 @@ static bool plan(struct world *w, int machine, struct cron_view *view, struct cr
 		m->orphaned_since = ret_step->is_orphaned ? w->now : 0;
 	}
 	m->n_unattended = cJSON_GetArraySize(ret_step->unattended);
+	m->outdated_since = ret_step->outdated_since;
+	m->has_obstacle = ret_step->obstacle[0] != '\0';
+	memcpy(m->current_on, ret_step->current_on, sizeof m->current_on);
 	m->warnings = 0;
 	for (unsigned i = 0; i < CRON_WARNINGS; i++) {
 		m->warnings |= (unsigned)(ret_step->warnings[i][0] != '\0') << i;
@@ -209,34 +215,50 @@ static bool plan(struct world *w, int machine, struct cron_view *view, struct cr
 
 static void queue_write(const struct world *w, cJSON *queue, const struct cron_write *write)
 {
-	cJSON *json = cJSON_CreateObject(), *expects = cJSON_AddObjectToObject(json, "expects");
+	cJSON *json = cJSON_CreateObject();
 
 	(void)cJSON_AddStringToObject(json, "name", write->name);
 	(void)cJSON_AddStringToObject(json, "text", write->text != NULL ? write->text : "");
 	(void)cJSON_AddBoolToObject(json, "claims", write->is_edit && write->is_private);
-	(void)cJSON_AddStringToObject(expects, write->name, ctl_text(w->values, write->name));
-	(void)cJSON_AddStringToObject(expects, write->guard, ctl_text(w->values, write->guard));
+	(void)cJSON_AddStringToObject(json, "old", ctl_text(w->values, write->name));
+	if (write->guard[0] != '\0') {
+		(void)cJSON_AddStringToObject(json, "guard", write->guard);
+		(void)cJSON_AddStringToObject(json, "guarded", ctl_text(w->values, write->guard));
+	}
 	(void)cJSON_AddItemToArray(queue, json);
 }
 
-static void write_next(struct world *w, struct machine *m)
+static bool has_text(const struct world *w, const char *name, const char *text)
 {
-	CLEANUP(json_freep) cJSON *write = cJSON_DetachItemFromArray(m->writes, 0);
-	const char *text = ctl_text(write, "text");
+	return strcmp(ctl_text(w->values, name), text) == 0;
+}
 
-	CRON_EACH (expected, cron_item(write, "expects")) {
-		if (strcmp(ctl_text(w->values, expected->string), expected->valuestring) != 0) {
+/* One request reads the guard, and a later one writes. Only the written value has a version in that
+ * request. The guard of the whole step is read before all of these, so it counts as part of the
+ * plan. */
+static void send_next(struct world *w, struct machine *m)
+{
+	cJSON *write = m->writes->child;
+	const char *name = ctl_text(write, "name"), *text = ctl_text(write, "text");
+
+	if (cron_item(write, "guard") != NULL) {
+		if (has_text(w, ctl_text(write, "guard"), ctl_text(write, "guarded"))) {
+			cJSON_DeleteItemFromObjectCaseSensitive(write, "guard");
+			cJSON_DeleteItemFromObjectCaseSensitive(write, "guarded");
 			return;
 		}
+	} else if (has_text(w, name, ctl_text(write, "old"))) {
+		world_put(w, name, text[0] != '\0' ? text : NULL);
+		m->has_claimed |= ctl_is(write, "claims");
 	}
-	world_put(w, ctl_text(write, "name"), text[0] != '\0' ? text : NULL);
-	m->has_claimed |= ctl_is(write, "claims");
+	cJSON_DeleteItemFromArray(m->writes, 0);
 }
 
 /* The commands are only shown to users. Leaving them out saves most orders. */
 static bool skip_commands(struct cron_view *view, struct cron_step *step)
 {
-	if (strstr(step->writes[0].name, CRON_COMMAND_TEXT) == NULL) {
+	if (strstr(step->writes[0].name, CRON_COMMAND_TEXT) == NULL ||
+		step->writes[0].text == NULL) {
 		return false;
 	}
 	for (size_t i = 0; i < step->n_writes; i++) {
@@ -253,7 +275,7 @@ bool world_step(struct world *w, int machine)
 	struct cron_step step;
 
 	if (m->writes->child != NULL) {
-		write_next(w, m);
+		send_next(w, m);
 		return true;
 	}
 	read_value(w, &view, "shop/" CRON_CURRENT);

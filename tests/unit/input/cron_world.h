@@ -24,12 +24,15 @@ struct machine {
 	const char *path;          /* NULL: that of the others */
 	int64_t written;           /* when it has got the crontab */
 	int64_t unsent;            /* the same, until its next round has ended */
+	int64_t age_s;             /* see cron_copy */
 	bool is_first, has_claimed;
-	int64_t orphaned_since;
+	int64_t orphaned_since, outdated_since;
 	cJSON *writes; /* owned: those of its step that are still to come */
 	/* As of its last round: */
 	unsigned warnings; /* a bit for each */
 	int n_unattended;
+	bool has_obstacle;
+	char current_on[CRON_HOST_MAX + 1];
 };
 
 struct world {
@@ -59,7 +62,7 @@ void world_stop(struct world *w, int machine);
 void world_restore(struct world *w, const cJSON *backup);
 /* The machine forgets its round, and starts again. */
 void world_crash(struct world *w, int machine);
-/* Read and plan, or do one write of the planned step. false: the round has ended. */
+/* Read and plan, or send one request of the planned step. false: the round has ended. */
 bool world_step(struct world *w, int machine);
 /* Give the machines whole rounds, until none changes a value. */
 void world_settle(struct world *w);
