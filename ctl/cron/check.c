@@ -220,8 +220,7 @@ static void warn_of_variable(const struct crontab *tab, size_t i)
 		shown = table_name(name);
 		(void)fprintf(stderr,
 			"coordctl: warning: %s is only passed on to the jobs: is CRON_NOTIFY, "
-			"CRON_TZ "
-			"or CRONTAB_NAME meant?\n",
+			"CRON_TZ or CRONTAB_NAME meant?\n",
 			shown);
 	}
 }
@@ -235,8 +234,7 @@ static void warn_of_zone(const struct crontab *tab)
 			crontab_variable(tab, job, "CRON_TZ")[0] == '\0') {
 			(void)fprintf(stderr,
 				"coordctl: warning: line %u has TZ, which does not change its "
-				"times: "
-				"set CRON_TZ too\n",
+				"times: set CRON_TZ too\n",
 				job->line);
 			return;
 		}

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """sums.py BUILD... - reads the labels of tests, and prints each with a checksum of all that its result depends on.
 
-A label is "KIND, PLACE: NAME". That is the programs of the builds, the files of the test, and the variables COORDFS_*.
-In doubt a file counts: a needless run costs only time. The commit that --version prints does not count.
+A label is "KIND, PLACE: NAME". The checksum covers the programs of the builds, the files of the test, and the variables
+COORDFS_*. In doubt a file counts: a needless run costs only time. The commit that --version prints does not count.
 """
 
 import functools
@@ -89,7 +89,7 @@ def test_sum(label: str) -> str:
     kind, place, name = re.split(", |: ", label)
     if kind in READ_BY_SUITE:
         command, variables = meson_tests(place)[name]
-        programs = {Path(word) for word in command if os.path.isfile(word)} | below(f"{place}/tests/unit/libunit_core.so")
+        programs = below(f"{place}/tests/unit/libunit_core.so", *filter(os.path.isfile, command))
         return checksum(programs | files_in(READ_BY_SUITE[kind]), command, variables)
     if kind == "mount":
         return checksum(mount_files(name.removeprefix("clients_")))
@@ -103,7 +103,8 @@ def test_sum(label: str) -> str:
 def main() -> None:
     built = below(*(f"{build}/{folder}" for build in sys.argv[1:] for folder in PRODUCT))
     objects = {path for path in built if path.suffix == ".o" and not path.name.endswith("commit.c.o")}
-    variables = sorted(pair for pair in os.environ.items() if pair[0].startswith("COORDFS_") and pair[0] not in HARMLESS)
+    names = sorted(name for name in os.environ if name.startswith("COORDFS_") and name not in HARMLESS)
+    variables = [(name, os.environ[name]) for name in names]
     programs = checksum(objects | files_in(SCRIPTS), variables, os.geteuid())
     for label in sys.stdin.read().splitlines():
         print(checksum([], programs, label, test_sum(label))[:32], label)

@@ -156,8 +156,7 @@ static void find_obstacle(const struct planner *p)
 		   p->view->now - step->outdated_since >= CRON_OUTDATED_MINUTES * INT64_C(60)) {
 		(void)snprintf(step->obstacle, sizeof step->obstacle,
 			"another version has been current for %d minutes, so this machine starts "
-			"no "
-			"jobs. 'coordctl status' names a machine with that version",
+			"no jobs. 'coordctl status' names a machine with that version",
 			CRON_OUTDATED_MINUTES);
 	}
 }
