@@ -56,6 +56,9 @@ def prepare(name, kind, ttl):
 def outcome(route, kind, ttl, more):
     name, path = next(twins), route["path"]
     known = prepare(name, kind, ttl) | ({"key": name} if path == "/cache/list" else {})
+    if path == "/cache/replace":  # it refuses an ephemeral value
+        must("/cache/remove", key=known["key"])
+        must("/cache/write", key=known["key"], value="1")
     body = {row["name"]: known[row["name"]] for row in route["fields"] if row["name"] in known}
     seen = [must(path, **(more | body))]
     must("/queue/push", queue_name=name, message="last")  # reaches the log after the request's own commands
