@@ -65,8 +65,8 @@ void cron_notify_of_overdue(const struct cron_service *v, const char *jobs)
 	NEED_MEMORY(
 		asprintf(&obstacle,
 			"the machine could neither start these jobs in time nor report that "
-			"through the cluster: %s. They run only if another machine can: see the "
-			"log of the service, and 'coordctl status'",
+			"through the cluster: %s. Unless they are paused, they run only if another "
+			"machine can: see the log of the service, and 'coordctl status'",
 			jobs) >= 0);
 	while (!cron_notify_of_obstacle(v, obstacle)) {
 		(void)poll(NULL, 0, (int)AGAIN_MS);
