@@ -95,7 +95,7 @@
 /* Of commands of clients whose bytes are in the store. */
 #define WIRE_FORMAT_UPLOADS 11u
 /* The newest format that this program reads. */
-#define WIRE_FORMAT_NEWEST 11u
+#define WIRE_FORMAT_NEWEST 12u
 
 /* Bytes that are packed, and not written to. */
 static inline ProtobufCBinaryData wire_name(const void *name, size_t len)
