@@ -447,19 +447,25 @@ static bool seeks_back(const struct queue_handle *h, const struct queue_read *r)
 	       at > 0 && at < (off_t)given;
 }
 
-/* If the message was removed or has gone back meanwhile, the read fails: the reader would take the
- * next message for the rest of this one. */
+/* Is the text the one that the reader has begun? */
+static bool has_same_text(const struct queue_handle *h)
+{
+	return h->text != NULL && h->text_len == h->begun_len;
+}
+
+/* If a message of the text was removed or has gone back meanwhile, the read fails: the reader would
+ * take the next message for the rest of this one. */
 static void give_again(struct queue_handle *h, struct queue_read *r)
 {
 	struct core_message m;
 
-	if (h->text == NULL) {
-		if (!core_pop_message(h->fs->o.core, h->items->pop, &m)) {
-			item_return(h->items);
-			read_refuse(r, EIO);
-			return;
-		}
+	if (h->text == NULL && core_pop_message(h->fs->o.core, h->items->pop, &m)) {
 		keep_text(h, &m);
+	}
+	if (!has_same_text(h)) {
+		item_return(h->items);
+		read_refuse(r, EIO);
+		return;
 	}
 	h->text_at = (size_t)(r->off - h->begun_off);
 	give(h, r);
@@ -688,8 +694,7 @@ void queue_pop_inherit(struct queue_handle *h)
 		keep_text(h, &m);
 		h->text_at = MIN(at, h->text_len);
 	}
-	if (h->inherited_in_parts && (h->text == NULL || h->text_len != h->begun_len) &&
-		(!queue_pop_is_read(h) || takes_batches(h))) {
+	if (h->inherited_in_parts && !has_same_text(h) && !queue_pop_is_read(h)) {
 		h->lost = true; /* a message is gone, so the reader's offset means other bytes */
 		(void)queue_track(&h->tracker, DELIVERY_UNREAD); /* gives no outcome */
 	}

@@ -80,6 +80,38 @@ a_worker_keeps_its_job() {
 }
 
 # The others do not answer, so the node cannot take up its session when it is killed again.
+# The node is stopped during the purge, so that only its successor learns of it.
+only_a_seek_back_fails_in_a_batch_that_was_read_and_purged() {
+	local name reader
+	for name in ended rewound; do
+		printf 'one\ntwo\n' >"$(queue 1 $name)"
+	done
+	mkfifo "$work/purged"
+	python3 - "$work" "$(queue 2 ended)" "$(queue 2 rewound)" <<'PYTHON' &
+import errno, os, sys
+ended, rewound = (os.open(path + "@batch@drain", os.O_RDONLY) for path in sys.argv[2:])
+assert os.read(ended, 4096) == os.read(rewound, 4096) == b"one\ntwo\n"
+open(sys.argv[1] + "/batches-read", "w").close()
+open(sys.argv[1] + "/purged").read()
+assert os.read(ended, 4096) == b""
+os.lseek(rewound, 4, os.SEEK_SET)
+try:
+    rest = os.read(rewound, 4096)
+except OSError as e:
+    rest = e.errno
+assert rest in (errno.EIO, b""), rest
+PYTHON
+	reader=$!
+	wait_until 10 test -e "$work/batches-read"
+	kill -STOP "$(node_pid 2)"
+	for name in ended rewound; do
+		wait_until 20 "$BUILD/coordctl" --socket "$cluster/node1/http.sock" queue purge $name
+	done
+	again 2
+	timeout $((10 * SLOW)) tee "$work/purged" <<<yes
+	wait "$reader"
+}
+
 killed_again_at_once() {
 	local pid guard
 	hold holder 1 twice
@@ -330,6 +362,7 @@ all_are_taken() { [ -z "$(comm -23 <(sort "$work/stop.pushed") <(sort "$work/tak
 run_cases \
 	what_programs_have_stays \
 	a_worker_keeps_its_job \
+	only_a_seek_back_fails_in_a_batch_that_was_read_and_purged \
 	killed_again_at_once \
 	a_forced_release_meanwhile_is_signalled \
 	values_are_old_or_new \
