@@ -11,7 +11,7 @@ set -euo pipefail
 
 cd "$(dirname "$0")/../../.."
 
-RELEASE=d4868f2a11fdb0d7d36a4746e576f61112d674c2 # 0.6.0
+RELEASE=8898229b62c46f9f18289a66764034380d45c15a # 0.7.0
 source=$(realpath -m "${COORDFS_BUILD:-build}/release-$RELEASE")
 
 # Builds without optimisation, to save time. Its folder has no .git, so git must not look for one above it.

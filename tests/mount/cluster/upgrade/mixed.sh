@@ -219,17 +219,13 @@ both_releases_serve_one_lease() {
 	lease_passes 3 1
 }
 
-new_kinds_of_tokens_wait_for_the_last_server() {
-	local node before
-	ctl old 3 token --client --name early
-	before=$(ctl old 3 --json token list | jq -c '[.tokens[].name]')
-	for node in 3 1; do
-		expect_failure ctl new $node token --http --name web
-		expect_failure ctl new $node token --client --name mistyped --replace
-		expect_failure ctl new $node token revoke --old early 2>"$work/said"
+tokens_of_each_release_are_valid_at_the_other() {
+	local pair token
+	for pair in 1:3 3:1; do
+		token=$(ctl new "${pair%:*}" --json token --http --name "web${pair%:*}" | jq -er .token)
+		answers 200 . api "${pair#*:}" /version -H "Authorization: Bearer $token"
+		ctl old "${pair#*:}" token revoke "web${pair%:*}"
 	done
-	grep 'upgrade all nodes first' "$work/said"
-	expect_equal "$before" "$(ctl new 3 --json token list | jq -c '[.tokens[].name]')" "the tokens"
 }
 
 save_token() { (umask 077 && ctl new 1 --json token --client --name team "$@" | jq -r .token >"$work/team"); } # OPTION...
@@ -237,9 +233,6 @@ save_token() { (umask 077 && ctl new 1 --json token --client --name team "$@" | 
 team_is_connected() { ctl old 1 --json token list | jq -e 'any(.tokens[]; .name == "team" and .clients == 1)'; }
 
 an_old_client_keeps_its_lease_under_a_new_token() {
-	ctl new 1 token --http --name web
-	ctl old 1 token list >"$work/list"
-	expect_failure grep web "$work/list"
 	save_token --allow lock:locks/team
 	"$COORDFS_OLDER/coordd" --dir "$cluster/nodeteam" --connect "127.0.0.1:$port" --client-token "$work/team" --ttl $((5 * SLOW))s &
 	process[team]=$!
@@ -303,7 +296,7 @@ run_cases \
 	failing_jobs_are_shared_with_old_members \
 	each_coordctl_runs_commands_through_a_node_of_the_other_release \
 	both_releases_serve_one_lease \
-	new_kinds_of_tokens_wait_for_the_last_server \
+	tokens_of_each_release_are_valid_at_the_other \
 	a_key_holds_at_both_releases_and_after_the_last_upgrade \
 	an_old_client_keeps_its_lease_under_a_new_token \
 	failing_jobs_are_shared_with_an_old_client \

@@ -25,25 +25,27 @@ passes_bytes() { # FROM TO
 	expect_equal "$(bulky job)" "$(timeout $((20 * SLOW)) head -n 1 "$(queue "$2" jobs)")" "the job"
 }
 
-reaches_redis() { bulky probe >"$(queue "$1" probes)" && ! keys_are 0; } # CLIENT
+reaches_redis() { # CLIENT
+	local before
+	before=$(redis dbsize)
+	bulky probe >"$(queue "$1" probes)" && [ "$(redis dbsize)" -gt "$before" ]
+}
 
-a_client_uses_redis_once_all_servers_are_upgraded() {
+clients_use_redis_at_each_step_of_the_upgrade() {
 	local machine
 
 	mc up --clients 2
 	install_from "$BUILD"
-	for machine in c1 1 2; do
+	for machine in c1 1 2 3; do
 		upgrade "$machine"
 		passes_bytes c1 c2
-		keys_are 0
+		passes_bytes c2 c1
+		wait_until 20 reaches_redis c1
+		wait_until 20 reaches_redis c2
 	done
-	upgrade 3
-	wait_until 20 reaches_redis c1
-	passes_bytes c1 c2
-	passes_bytes c2 c1
 	install_from "$COORDFS_OLDER"
 	mc up --clients 3
 	passes_bytes c1 c3
 }
 
-run_cases a_client_uses_redis_once_all_servers_are_upgraded
+run_cases clients_use_redis_at_each_step_of_the_upgrade
