@@ -7,6 +7,7 @@ they hold on a busy machine too: what one operation adds to the node's rest, and
 
 The exit status is 1 if a turn takes more than 50 ms, or if a cost more than doubles that should not grow. Costs that
 may grow are marked with *. A measure that fails is repeated, since a snapshot or a list may have fallen into it.
+With --compare, the servers compare their data without a pause, and only the turns are judged.
 
 BUILD must have coordd, bench/bench-crowd and bench/bench-turns.so. The limit for open files must be above 7,000.
 """
@@ -98,6 +99,7 @@ def cluster_of(o: argparse.Namespace) -> Iterator[Cluster]:
         stack.callback(script, work, "down")
         env = {**os.environ, "LD_PRELOAD": str(o.build / "bench/bench-turns.so"), "BENCH_TURNS": str(work / "turns")}
         up = ["--port", str(o.port), "--coordd", str(o.build / "coordd"), "--", *PATIENT]
+        up += ["--check-every", "1s"] if o.compare else []
         script(work, "up", "-n", "1", *up, env=env)  # so node 1 leads
         script(work, "up", "-n", "3")
         yield Cluster(work, o, stack)
@@ -361,7 +363,8 @@ def measure_kind(kind: Kind, o: argparse.Namespace) -> list[str]:
             for op in operations:
                 name = op.run.__name__ + "*" * (kind in op.grows_with)
                 slack_us = REST_SLACK_US if op.run is rest else SLACK_US + rest_us / 200
-                most_us = 2 * rows[name][0].cost_us + slack_us if name in rows and kind not in op.grows_with else None
+                judged = name in rows and kind not in op.grows_with and not o.compare
+                most_us = 2 * rows[name][0].cost_us + slack_us if judged else None
                 for _ in range(TRIES):
                     figures = measure(c, lambda: op.run(c), op.repeats, rest_us)
                     if not fault_of(figures, most_us):
@@ -388,6 +391,7 @@ def main() -> int:
     parser.add_argument("--only", nargs="+", choices=kinds, default=kinds, metavar="KIND")
     parser.add_argument("--operations", nargs="+", choices=operations, default=operations, metavar="OPERATION")
     parser.add_argument("--times", nargs="+", type=int, default=[1, 10, 100], help="the usual number; default 1 10 100")
+    parser.add_argument("--compare", action="store_true", help="while the servers compare their data")
     parser.add_argument("--port", type=int, default=7401, help="the first of three on 127.0.0.1; default 7401")
     parser.add_argument("--dir", default="/var/tmp", help="where the work directory is made; default /var/tmp")
     o = parser.parse_args()

@@ -699,6 +699,10 @@ static bool body_valid(const Wire__Frame *w)
 		return w->look->start <= CORE_LIST_LAST_DONE;
 	case WIRE__FRAME__BODY_LOOKED:
 		return looked_valid(w->looked);
+	case WIRE__FRAME__BODY_SLICE_DIFFERS:
+		return w->slice_differs->n_nodes == w->slice_differs->n_digests &&
+		       w->slice_differs->n_nodes <= RAFT_SERVERS_MAX;
+	case WIRE__FRAME__BODY_SLICE_DIGEST:
 	case WIRE__FRAME__BODY_CLIENT_OVERDUE:
 	case WIRE__FRAME__BODY_CHUNK_WANT:
 	case WIRE__FRAME__BODY_SNAPSHOT_WANT:

@@ -94,6 +94,8 @@
 #define WIRE_FORMAT_HTTP_TOKENS 11u
 /* Of commands of clients whose bytes are in the store. */
 #define WIRE_FORMAT_UPLOADS 11u
+/* Members that can apply it answer QueueAck.compare. No command has this format for that. */
+#define WIRE_FORMAT_COMPARISON 12u
 /* The newest format that this program reads. */
 #define WIRE_FORMAT_NEWEST 12u
 

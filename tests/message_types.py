@@ -15,7 +15,8 @@ REASONS = {
     "a step of a protocol between nodes, which acts on it at once: the simulator checks the outcome": """
         Propose Refused KeepAlive KeepAliveAck ClusterTime WrongClock ClockProbe ClockAnswer Contact
         LockHandoff LockRevoke LeasesRenew LeasesRenewed QueueReturn QueueAsk QueueHeld
-        CacheWant CacheLoan CacheStall CacheGrant CacheRecall CacheReturn CacheAsk CacheHeld""",
+        CacheWant CacheLoan CacheStall CacheGrant CacheRecall CacheReturn CacheAsk CacheHeld
+        SliceDigest SliceDiffers""",
     "names or carries a piece of opaque bytes": """
         Fetch Fetched Upload Uploaded Feed ChunkWant ChunkOffer SnapshotWant SnapshotPart""",
     "a server fills it from what it knows of a client's link": "Routed ClientLinks ClientOverdue ServerView",

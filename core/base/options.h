@@ -40,6 +40,7 @@ struct node_options {
 	uint32_t writeback_ms;      /* longest delay of a value's write-back */
 	uint32_t worry_ms;          /* status/problems has what waits for longer */
 	uint32_t check_ms;          /* between two checks of backlog and snapshot */
+	uint32_t compared_slice_size;  /* StateSlice.size; default 2048: about a millisecond */
 	struct backlog_limits backlog; /* default, all 0: as fits snapshot_log_bytes */
 	const char *version;
 	const char *host;        /* for reports; default "" */

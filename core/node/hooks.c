@@ -215,6 +215,7 @@ static void on_applied(void *ctx, const struct applied_command *c)
 	uploads_applied(ctx, c);
 	feed_applied(ctx, c);
 	news_applied(ctx, c);
+	comparison_applied(ctx, c);
 	if (c->command->op_case == WIRE__COMMAND__OP_TOKEN_REVOKE &&
 		had_limits(ctx, c->command->token_revoke->name)) {
 		lease_timers_review(ctx);

@@ -7,6 +7,7 @@
 #include <uthash.h>
 
 #include "core/base/base.h"
+#include "core/node/comparison.h"
 #include "core/node/lag.h"
 #include "core/node/node.h"
 #include "core/node/repair.h"
@@ -253,6 +254,7 @@ struct node_own {
 	struct stall stall;
 	struct snapshot_fetch snapshot_fetch;
 	struct scrub scrub;
+	struct comparison comparison;
 	struct member_request *member_requests; /* utlist; owned */
 	uint64_t member_serial;   /* starts at random, so that answers to a former process match no
 				     request */

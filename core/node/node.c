@@ -197,6 +197,7 @@ void node_replace_state(struct node *n, struct state *fresh)
 	view_changed(n);
 	begin_ages(n);
 	news_restored(n);
+	comparison_restored(n);
 	if (!n->o.client) {
 		leader_role_changed(n);
 	}
@@ -256,6 +257,12 @@ static void receive(struct node *n, uint64_t from, const Wire__Frame *f)
 		break;
 	case WIRE__FRAME__BODY_SETTINGS:
 		settings_frame(n, from, f->settings);
+		break;
+	case WIRE__FRAME__BODY_SLICE_DIGEST:
+		comparison_digest_frame(n, from, f->slice_digest);
+		break;
+	case WIRE__FRAME__BODY_SLICE_DIFFERS:
+		comparison_differs_frame(n, f->slice_differs);
 		break;
 	case WIRE__FRAME__BODY_TOKEN_USES:
 		token_uses_frame(n, f->token_uses);
@@ -349,6 +356,7 @@ void node_options_default(struct node_options *o)
 	state_limits_default(&o->limits);
 	NODE_OPTIONS(SET_DEFAULT)
 	o->snapshot_slice_bytes = 8u << 10;
+	o->compared_slice_size = 2048;
 	o->delegation = strcmp(OPTION_DELEGATION, "on") == 0;
 	o->delegations_idle_max = 65536;
 	o->delegation_idle_ms = 10000;
@@ -556,6 +564,7 @@ void node_tick(struct node *n)
 		reach_tick(n);
 		snapshot_fetch_tick(n);
 		scrub_tick(n);
+		comparison_tick(n);
 	}
 	drain_tick(n);
 	if (n->stopping) {

@@ -4,6 +4,8 @@
  * A pass begins every --check-every, and the first one soon after the start, as a node may be
  * restarted more often than that. Its steps are paced so that it takes at most half of that time.
  * The env reads in a helper thread, and reports what is damaged.
+ *
+ * With each pass, the node also compares its state with the other servers: see comparison.h.
  */
 #include "core/node/internal.h"
 
@@ -72,6 +74,7 @@ void scrub_tick(struct node *n)
 	} else if (n->now_ms >= s->due_ms) {
 		s->due_ms = n->now_ms + n->o.check_ms;
 		s->at = (struct backlog_cursor){0};
+		comparison_request(n);
 		check_snapshot(n, true);
 	}
 }

@@ -15,6 +15,8 @@
 
 /* In the detail of PROBLEM_DAMAGE, also from other machines: the damage cannot be repaired. */
 #define DETAIL_NO_COPY "no node has a copy"
+/* The same for PROBLEM_STATE_DIFFERS: it is not known which server is the odd one. */
+#define DETAIL_NO_MAJORITY "no majority tells which server is right"
 
 void conditions_init(struct node *n);
 void conditions_fini(struct node *n);

@@ -132,6 +132,14 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"salvage`",
 		.cause = "damage has kept a node from applying the log for a second",
 		.see = "reference/repairs.md#the-nodes-are-stalled"},
+	[PROBLEM_STATE_DIFFERS] = {"state_differs", "damage", "node", PROBLEM_CRITICAL,
+		SEEN_BY_MACHINE, "CoordfsStateDiffers", "0s",
+		"the data differs from that of other servers",
+		"run `coordctl debug` on that server for a bug report, and replace the server. If "
+		"the status says that no majority tells which server is right, replace none yet",
+		.cause = "at the same place in the log, a server has had other values, queues or "
+			 "locks than the others",
+		.see = "reference/repairs.md#a-server-has-other-data"},
 	[PROBLEM_MESSAGES_LOST] = {"messages_lost", "lost messages", "queue", PROBLEM_CRITICAL,
 		SEEN_BY_ALL, "CoordfsMessagesLost", "0s", "no node can read some of its messages",
 		"put the files of backlog/ back, or give the messages up with `coordctl queue skip "

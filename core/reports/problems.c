@@ -95,6 +95,10 @@ static void add_plain(void *arg, uint64_t machine, enum core_problem what, const
 		found.advice = "restore or skip the lost messages, which coordd cannot repair. "
 			       "Then check that disk";
 	}
+	if (what == PROBLEM_STATE_DIFFERS && strstr(detail, DETAIL_NO_MAJORITY) != NULL) {
+		found.advice = "replace no server yet. Start or upgrade the other servers, so that "
+			       "they can decide. If there are none, compare the data yourself";
+	}
 	add(arg, found, "%s%s%s", problem_row(what)->summary, detail[0] != '\0' ? ": " : "",
 		detail);
 }

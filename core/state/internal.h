@@ -37,6 +37,7 @@
  *   access.c    which right each command and each object needs
  *   shares.c    what each token has made
  *   listing.c   walks the locks while they change
+ *   slice_digest.c  the digests that servers compare
  *   snapshot.c, restore.c
  *
  * Determinism: nothing may depend on the order of a hash table. Lists have an order that the log
@@ -59,6 +60,7 @@
 #include "core/ring.h"
 #include "core/state/backlog/damage.h"
 #include "core/state/leases/cluster_lease.h"
+#include "core/state/slice_digest.h"
 #include "core/state/values/data.h"
 #include "core/state/state.h"
 
@@ -238,6 +240,7 @@ struct state {
 
 	struct listing listings[LISTINGS_MAX];
 	uint64_t listing_clock;
+	struct digest_cursor digest_cursor;
 };
 
 /* The name and owner that a lock command refers to. */

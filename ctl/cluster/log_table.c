@@ -481,6 +481,12 @@ const struct log_row log_rows[] = {
 		"if text= names a newer format, install the release that has written it. If it "
 		"names damage, check the disk, and replace the node. Do not delete the file",
 		.see = "guide/troubleshoot.md#the-log-is-damaged"},
+	{"state.differs", "error",
+		"at the entry index= of the log, this server had other values, queues or locks "
+		"than "
+		"other servers. With outvoted=0, no majority tells which server is right",
+		.remedy_of = "state_differs",
+		.see = "reference/repairs.md#a-server-has-other-data"},
 	{"store.busy", "warning",
 		"Redis has answered a request with an error, such as LOADING, READONLY or "
 		"CLUSTERDOWN. coordd repeats the request",

@@ -547,6 +547,7 @@ void chaos_start(struct sim *s)
 	bandwidth_draw(s);
 	jobs_start(s);
 	values_start(s);
+	comparisons_start(s);
 	mix_to_text(s->options.features, features, sizeof features);
 	SIM_TRACE(s, 0, "seed",
 		"seed=%" PRIu64 " nodes=%u clients=%u owners=%u locks=%u ttl_ms=%" PRIu32
@@ -608,4 +609,5 @@ void sim_run_chaos(struct sim *s)
 	while (s->n_events < EVENTS_MAX && sim_step(s, s->options.chaos_ms * SIM_MS)) {
 	}
 	heal_run(s);
+	comparisons_find_planted(s);
 }

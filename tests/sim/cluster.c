@@ -183,6 +183,10 @@ static void env_trace(void *ctx, enum trace_level level, const char *event, cons
 	if (level == TRACE_WARN && strcmp(event, "backlog.skipped") == 0) {
 		jobs_skipped(n, strtoull(strrchr(kv, '=') + 1, NULL, 10));
 	}
+	if (level == TRACE_ERROR && strcmp(event, "state.differs") == 0 && !n->sim->planting) {
+		sim_fail(n->sim, "comparison", "node %" PRIu64 " raises a false alarm: %s", n->id,
+			kv);
+	}
 	if (level == TRACE_ERROR && strcmp(event, "store.missing") == 0) {
 		sim_fail(
 			n->sim, "store", "node %" PRIu64 " says that there is none: %s", n->id, kv);

@@ -622,7 +622,7 @@ void jobs_taken_over(struct sim_node *n)
 
 void jobs_turn(struct sim_node *n)
 {
-	if (n->sim->jobs != NULL && n->node != NULL) {
+	if (n->sim->jobs != NULL && n->node != NULL && !n->sim->planting) {
 		if (!n->options.client) {
 			jobs_look(n);
 			jobs_given_to_clients(n);

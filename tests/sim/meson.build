@@ -5,6 +5,7 @@ sim_sources = files(
   'chunkfile.c',
   'clients.c',
   'cluster.c',
+  'comparisons.c',
   'disk.c',
   'ephemeral.c',
   'families.c',

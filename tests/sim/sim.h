@@ -714,6 +714,13 @@ void refusals_refused(const struct sim_client *c);
 /* Stop the faults, repair everything, and check that the cluster recovers in time. */
 void heal_run(struct sim *s);
 
+/* --- servers compare their data (comparisons.c) -------------------------------------- */
+
+/* Call it before the nodes start. */
+void comparisons_start(struct sim *s);
+/* Call it last: the states of the servers differ afterwards. */
+void comparisons_find_planted(struct sim *s);
+
 /* --- behaviour of clients (minds.c) -------------------------------------------------- */
 
 /* The client got an answer, or lost its lock: plan its next step. */
@@ -933,6 +940,7 @@ struct sim {
 	bool scripted;   /* a script controls the run, not chaos.c */
 	bool chaos;      /* faults and clients are active */
 	bool letting_go; /* clients give up their locks */
+	bool planting;   /* comparisons.c changes the states, so they are not checked any more */
 
 	/* Hash of everything that happened, to check that runs are deterministic. */
 	uint64_t hash;

@@ -305,7 +305,7 @@ void watch_snapshot_state(struct sim_node *n, const uint8_t *payload, size_t len
 	ASSERT(state_restore_feed(r, payload, len) == 0);
 	ASSERT(state_restore_end(r, &st) == 0);
 	row = row_at(n->sim, state_index(st));
-	if (row->applied && row->digest != state_digest(st)) {
+	if (row->applied && row->digest != state_digest(st) && !n->sim->planting) {
 		sim_fail(n->sim, "state machine safety",
 			"the snapshot %" PRIu64 " of node %" PRIu64 " has another state",
 			state_index(st), n->id);
@@ -499,7 +499,7 @@ static void watch_client(struct sim_node *n)
 	if (state_index(st) != w->applied) {
 		uint64_t digest = row_at(n->sim, state_index(st))->thin_digest;
 
-		if (digest != 0 && digest != state_thin_digest(st)) {
+		if (digest != 0 && digest != state_thin_digest(st) && !n->sim->planting) {
 			sim_fail(n->sim, "feed",
 				"client %" PRIu64 " has come to another state at %" PRIu64, n->id,
 				state_index(st));
@@ -534,7 +534,8 @@ static void watch_member(struct sim_node *n)
 	}
 	/* These checks are slow, so they do not run after every turn. A fault stays, and is found a
 	 * little later. */
-	if (applied != w->applied && applied % 8 == 0 && chunkfile_is_readable(n)) {
+	if (applied != w->applied && applied % 8 == 0 && !n->sim->planting &&
+		chunkfile_is_readable(n)) {
 		watch_state(n);
 		compare_with_model(n);
 	}

@@ -54,6 +54,9 @@ void lock_free(struct state *s, struct lock *l)
 	if (s->thin_snap != NULL && s->thin_snap->lock == l) {
 		s->thin_snap->lock = l->next;
 	}
+	if (s->digest_cursor.lock == l) {
+		s->digest_cursor.lock = l->next;
+	}
 	HASH_DELETE(hh, s->locks_by_name, l);
 	DL_DELETE(s->locks, l);
 	s->n_locks--;

@@ -120,6 +120,10 @@ void queue_remove(struct state *s, struct queue *q)
 	if (s->thin_snap != NULL && s->thin_snap->queues.at == q) {
 		s->thin_snap->queues.at = q->next;
 	}
+	if (s->digest_cursor.queue == q) {
+		s->digest_cursor.queue = q->next;
+		s->digest_cursor.job = 0;
+	}
 	s->store_bytes -= q->tally.own;
 	s->finished_bytes -= q->finished.bytes;
 	tally_remove(&s->queue_names, &q->tally);

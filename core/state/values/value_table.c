@@ -462,6 +462,9 @@ void value_remove(struct state *s, struct value *v)
 	if (s->thin_snap != NULL && s->thin_snap->value == v) {
 		s->thin_snap->value = v->next;
 	}
+	if (s->digest_cursor.value == v) {
+		s->digest_cursor.value = v->next;
+	}
 	value_index_remove(&s->values_by_file, v);
 	DL_DELETE(s->values, v);
 	s->n_values--;

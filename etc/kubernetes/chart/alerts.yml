@@ -172,6 +172,14 @@ groups:
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: the node applies nothing, as the log needs messages that are damaged on its disk"
           description: "Next step: start all members, put missing files of backlog/ back, and check that coordd may read them. If the files are gone for good, give the messages up with `coordctl salvage`."
+      - alert: CoordfsStateDiffers
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="state_differs"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="state_differs"}, "node", "$1", "exported_node", "(.+)"))
+        for: 0s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: the data differs from that of other servers"
+          description: "Next step: run `coordctl debug` on that server for a bug report, and replace the server. If the status says that no majority tells which server is right, replace none yet."
       - alert: CoordfsMessagesLost
         expr: max without (instance, pod, node) (coordfs_problem{problem="messages_lost"})
         for: 0s
