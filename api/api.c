@@ -24,20 +24,29 @@ static void note_token(const struct api *a, const struct http_request *r)
 	}
 }
 
+static void handle(struct api *a, struct http_request *r, const struct route *route)
+{
+	api_handler *answer = route->path == NULL ? api_get_page : handlers[route - routes];
+	struct fields f;
+
+	if (route_fields_of(http_path(r)) == NULL) {
+		answer(a, r, NULL);
+	} else if (api_fields(a, r, &f)) {
+		answer(a, r, &f);
+	}
+}
+
 /* httpd_events.request */
 static void on_request(void *ctx, struct http_request *r)
 {
 	struct api *a = ctx;
 	const struct route *route = api_route(r);
-	api_handler *answer;
-	struct fields f;
 
 	a->o.begin(a->o.ctx);
 	if (http_charged(r) == &a->checks.share || api_token_is_in_doubt(a, r)) {
 		api_await_check(a, r);
 		return;
 	}
-	answer = route->path == NULL ? api_get_page : handlers[route - routes];
 	if (!api_token_allows(a, r, route)) {
 		return; /* the token has ended since the header came */
 	}
@@ -46,10 +55,13 @@ static void on_request(void *ctx, struct http_request *r)
 	} else {
 		note_token(a, r);
 	}
-	if (route_fields_of(http_path(r)) == NULL) {
-		answer(a, r, NULL);
-	} else if (api_fields(a, r, &f)) {
-		answer(a, r, &f);
+	if (route->act != NULL) {
+		const struct core_author author = api_author(a, r);
+		CORE_ACT_AS(a->o.core, &author);
+
+		handle(a, r, route);
+	} else {
+		handle(a, r, route);
 	}
 }
 

@@ -47,6 +47,7 @@ void api_restart(struct api *a, struct http_request *r, const struct fields *f)
 	if (!api_is_operator(a, r)) {
 		return;
 	}
+	api_report_act(a, r, NULL, NULL);
 	s = xcalloc(1, sizeof *s);
 	s->request = r;
 	api_await(&s->request);
@@ -123,6 +124,7 @@ void api_salvage(struct api *a, struct http_request *r, const struct fields *f)
 	if (api_is_operator(a, r)) {
 		struct salvage *s = xmemdup(&(struct salvage){a->o.core, r}, sizeof *s);
 
+		api_report_act(a, r, NULL, NULL);
 		api_await(&s->request);
 		core_salvage(a->o.core, on_salvaged, s);
 	}
@@ -332,6 +334,7 @@ void api_backup(struct api *a, struct http_request *r, const struct fields *f)
 void api_backup_failed(struct api *a, struct http_request *r, const struct fields *f)
 {
 	if (api_is_operator(a, r)) {
+		api_report_act(a, r, NULL, NULL);
 		note_failure(a, "it was not saved at its destination");
 		api_answer_flag(r, "reported", true);
 	}

@@ -51,6 +51,9 @@ void api_log_level(struct api *a, struct http_request *r, const struct fields *f
 			r, "level", "'level' is not valid: give error, warn, info or debug");
 		return;
 	}
+	if (level != trace_level_get()) {
+		api_report_act(a, r, "level", level_names[level]);
+	}
 	change_level(level);
 	j = api_begin();
 	json_string(&j, "level", level_names[level]);

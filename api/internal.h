@@ -7,6 +7,7 @@
 #include <uthash.h>
 
 #include "api/api.h"
+#include "include/coordfs/author.h"
 #include "include/coordfs/cache.h"
 #include "include/coordfs/due.h"
 #include "api/fields/rules.h"
@@ -283,6 +284,11 @@ struct api_user {
 };
 
 struct api_user api_user(const struct api *a, const struct http_request *r);
+/* For CORE_ACT_AS(). The handler of a route with `act` is called within one already. */
+struct core_author api_author(const struct api *a, const struct http_request *r);
+/* As core_report_act(), with the event of the request's route. */
+void api_report_act(
+	struct api *a, const struct http_request *r, const char *field, const char *text);
 /* Is the user root or the daemon's user, whom file modes do not bind? */
 bool api_is_privileged(struct api_user user);
 /* May `user` renew or give up what `holder` has? */

@@ -68,7 +68,9 @@ static bool find_target(
 static void break_lock(struct api *a, struct http_request *r, const struct fields *f)
 {
 	const struct locks_port port = {a->o.core, &a->dues, a->o.begin, a->o.ctx, answer_break};
+	const struct core_author author = api_author(a, r);
 	struct target t;
+	CORE_ACT_AS(a->o.core, &author);
 
 	if (!find_target(a, r, f, &t) || !api_is_operator(a, r) ||
 		!api_rules_allow(a, r, VERB_WRITE, t.need.folder,
@@ -76,10 +78,10 @@ static void break_lock(struct api *a, struct http_request *r, const struct field
 		return;
 	}
 	if (api_token(a, r) != NULL) {
-		core_report_break(a->o.core, api_token(a, r)->name, t.name);
+		core_report_break(a->o.core, t.name);
 	}
 	http_unrepeatable(r); /* a second break would hit the next holder */
-	locks_http_break(&port, r, t.name, fields_value(f, "token"), api_user(a, r).uid);
+	locks_http_break(&port, r, t.name, fields_value(f, "token"), api_user(a, r).uid, &author);
 }
 
 void api_lock_break(struct api *a, struct http_request *r, const struct fields *f)
@@ -173,6 +175,7 @@ struct setting {
 	struct http_request *request; /* borrowed */
 	struct core_name name;        /* borrowed from the request */
 	struct core_queue_op *op;     /* borrowed from the core */
+	struct core_author author;
 	struct core_queue_attr attr;
 	uint32_t mask; /* the members of `attr` to set: enum core_queue_attr_bit */
 };
@@ -204,6 +207,7 @@ static void set(struct setting *s)
 {
 	struct core *core = s->api->o.core;
 	struct core_queue_info info;
+	CORE_ACT_AS(core, &s->author);
 
 	if (!core_queue_find(core, s->name, &info)) {
 		s->op = core_queue_create(core, s->name, &s->attr, true, on_created, s);
@@ -227,7 +231,7 @@ static void on_setter_gone(void *arg)
 void api_queue_set(struct api *a, struct http_request *r, const struct fields *f)
 {
 	const struct api_user user = api_user(a, r);
-	struct setting want = {.api = a, .request = r};
+	struct setting want = {.api = a, .request = r, .author = api_author(a, r)};
 	struct setting *s;
 
 	if (!api_queue_name(r, f, &want.name)) {

@@ -301,6 +301,34 @@ struct api_user api_user(const struct api *a, const struct http_request *r)
 			     : (struct api_user){API_NOBODY, API_NOBODY, .anonymous = true};
 }
 
+struct core_author api_author(const struct api *a, const struct http_request *r)
+{
+	const struct core_token *token = api_token(a, r);
+	struct core_author author = {0};
+	struct http_peer peer;
+
+	if (http_peer(r, &peer)) {
+		return (struct core_author){.has_uid = true, .uid = peer.uid};
+	}
+	if (token != NULL) {
+		memcpy(author.token, token->name, sizeof author.token);
+	} else {
+		author.has_uid = true;
+		author.uid = API_NOBODY;
+	}
+	http_peer_addr(r, author.from, sizeof author.from);
+	return author;
+}
+
+void api_report_act(
+	struct api *a, const struct http_request *r, const char *field, const char *text)
+{
+	const struct core_author author = api_author(a, r);
+	CORE_ACT_AS(a->o.core, &author);
+
+	core_report_act(a->o.core, api_route(r)->act, field, text);
+}
+
 bool api_is_privileged(struct api_user user)
 {
 	return !user.anonymous && (user.uid == 0 || user.uid == geteuid());

@@ -11,6 +11,7 @@
 #define OF_PROCESS .of_process = true
 #define OF_GRANT .of_grant = true
 #define FOR_SENDER .for_sender = true
+#define LOGGED(event) .act = (event)
 #define NEEDS(what, where) .has_rule = true, .verb = VERB_##what, .folder = (where)
 
 #define MEMBERS(...) __VA_ARGS__

@@ -37,7 +37,10 @@ struct route {
 	 * without that, except those of reports: names are visible to all. */
 	bool has_rule;
 	enum verb verb;
-	enum folder folder;      /* FOLDERS_: the handler checks names, or shows nothing else */
+	enum folder folder; /* FOLDERS_: the handler checks names, or shows nothing else */
+	/* The event by which servers report the request with its author, or NULL. Each route of the
+	 * role admin that changes something has one. */
+	const char *act;
 	enum core_report report; /* that api_get_report() answers with */
 };
 

@@ -12,6 +12,7 @@ dep_wire = declare_dependency(sources: wire_pb[1], dependencies: dep_protobuf)
 # Pure: everything that decides. No loop, clock, socket, file or random source.
 core_sources = files(
   'base/ages.c',
+  'base/author.c',
   'base/base.c',
   'base/bearer.c',
   'base/cluster_clock.c',
@@ -158,6 +159,7 @@ core_sources = files(
   'raft/snapshot.c',
   'raft/start.c',
   'raft/transfer.c',
+  'reports/acts/acts.c',
   'reports/advice.c',
   'reports/audit.c',
   'reports/conditions.c',
@@ -183,6 +185,7 @@ core_sources = files(
   'ring.c',
   'shell_word.c',
   'state/access.c',
+  'state/author.c',
   'state/backlog/backlog.c',
   'state/backlog/backlog_files.c',
   'state/backlog/chunk_offer.c',

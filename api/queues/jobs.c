@@ -31,6 +31,8 @@ static void on_moved(void *arg, enum status st, uint64_t count)
 	m->found += count % CORE_MOVE_DROPPED;
 	m->kept += count / CORE_MOVE_KEPT;
 	if (m->move.n == 0 && count > 0) { /* all dead letters, or all lost messages */
+		CORE_ACT_AS(e->api->o.core, &e->author);
+
 		e->op = core_queue_move(e->api->o.core, &m->move, on_moved, m);
 		return;
 	}

@@ -68,6 +68,8 @@ static void on_caught_up(void *arg, enum status st, uint64_t result)
 	} else if (!api_queue_may(e->api, e->request, &info, e->rights)) {
 		queue_request_free(e);
 	} else {
+		CORE_ACT_AS(e->api->o.core, &e->author);
+
 		e->queue = info.queue;
 		e->begin(e, &info);
 	}
@@ -77,6 +79,7 @@ void queue_request_begin(const struct queue_request *wanted, size_t size)
 {
 	struct queue_request *e = xmemdup(wanted, size);
 
+	e->author = api_author(e->api, e->request);
 	e->began_ms = uv_now(e->api->dues.loop);
 	http_wait(e->request, on_client_gone, e);
 	e->op = core_queue_catch_up(e->api->o.core, on_caught_up, e);

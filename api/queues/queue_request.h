@@ -15,6 +15,7 @@ struct queue_request {
 	struct core_name name;        /* borrowed from the request */
 	uint32_t rights;              /* that the mode of the queue must give */
 	void (*begin)(struct queue_request *e, const struct core_queue_info *info);
+	struct core_author author; /* `begin` is called within its CORE_ACT_AS() */
 	uint64_t queue;
 	uint64_t began_ms; /* uv_now() */
 	/* What is under way, or NULL. It is given up when the request ends. */

@@ -96,6 +96,9 @@ static void on_renewed(
 	if (st != ST_OK) {
 		refuse(h, st);
 	} else if (h->releases) {
+		const struct core_author author = api_author(h->api, h->request);
+		CORE_ACT_AS(h->api->o.core, &author);
+
 		h->removal =
 			core_cache_remove(h->api->o.core, h->dir, h->name, false, on_removed, h);
 		core_cache_ask_first(h->removal, check_removal);

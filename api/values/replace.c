@@ -33,6 +33,8 @@ static void choose_temporary_name(struct replacement *r)
 static void remove_temporary(struct replacement *r)
 {
 	if (r->file != 0) {
+		CORE_ACT_AS(r->core, &r->author);
+
 		core_cache_remove_later(r->core, r->dir, temporary_name(r));
 		r->file = 0;
 	}
@@ -86,6 +88,7 @@ static void on_writable(void *arg, enum status st, uint64_t file)
 	struct replacement *r = arg;
 	struct core_cache_change write = r->write;
 	struct core_cache_info after;
+	CORE_ACT_AS(r->core, &r->author);
 
 	if (st != ST_OK) {
 		fail(r, st);
@@ -118,6 +121,7 @@ static void on_wanted(void *arg, enum status st, uint64_t file)
 		.exclusive = true,
 		.hidden = true,
 		.attr = {.mode = r->old.mode, .uid = r->old.uid, .gid = r->old.gid}};
+	CORE_ACT_AS(r->core, &r->author);
 
 	if (st != ST_OK) {
 		fail(r, st);

@@ -11,6 +11,7 @@
 #ifndef COORDFS_API_VALUES_REPLACE_H
 #define COORDFS_API_VALUES_REPLACE_H
 
+#include "include/coordfs/author.h"
 #include "include/coordfs/cache.h"
 
 /* ST_STALE: nothing has changed, because the old value or its directory is no longer as the caller
@@ -20,6 +21,7 @@ typedef void replace_fn(void *arg, enum status st, uint64_t version);
 /* The caller sets the fields up to `arg`, and the rest to zeros. */
 struct replacement {
 	struct core *core; /* borrowed, like the bytes of `name` and of `write` */
+	struct core_author author;
 	uint64_t dir;
 	struct core_name name;
 	struct core_cache_attr old;     /* the new value gets this mode and owner */

@@ -76,6 +76,7 @@ struct value_op {
 	bool caught_up;    /* memory has all that was committed when the request came */
 	uint32_t dir_mode; /* of directories that are made */
 	struct api_user user;
+	struct core_author author;  /* of a change */
 	struct core_cache_attr dir; /* of the current directory */
 	uint64_t dir_file;          /* VALUE_REMOVE: that directory, and the name in it */
 	struct core_name name;
@@ -341,6 +342,7 @@ static void create(struct value_op *v, uint64_t dir, struct core_name name, bool
 			.uid = v->user.uid,
 			.gid = v->user.gid},
 	};
+	CORE_ACT_AS(v->api->o.core, &v->author);
 
 	if (!is_allowed(v, &v->dir, 03)) {
 		refuse_forbidden(v);
@@ -442,7 +444,8 @@ static void write_value(struct value_op *v, uint64_t dir, struct core_name name,
 		.maker = v->maker.owner != 0 ? &v->maker : NULL};
 	struct core *core = v->api->o.core;
 	struct core_cache_info after;
-	enum status st = core_cache_change(core, file, &change, &after);
+	CORE_ACT_AS(core, &v->author);
+	const enum status st = core_cache_change(core, file, &change, &after);
 
 	if (st == ST_WAITING) {
 		want_value(v, dir, name);
@@ -496,6 +499,7 @@ static void replace_value(
 		return;
 	}
 	v->replacement = (struct replacement){.core = v->api->o.core,
+		.author = v->author,
 		.dir = dir,
 		.name = name,
 		.old = old->attr,
@@ -589,6 +593,8 @@ static void at_value(struct value_op *v, uint64_t dir, struct core_name name, en
 	bool there = st == ST_OK && (writes || !(info->hidden || core_ephemeral_is_empty(info)));
 
 	if (v->what == VALUE_REMOVE) {
+		CORE_ACT_AS(v->api->o.core, &v->author);
+
 		v->dir_file = dir;
 		v->name = name;
 		v->op = core_cache_remove(
@@ -715,6 +721,9 @@ static void begin(struct api *a, struct http_request *r, const struct fields *f,
 	struct value_op *v = xmalloc(sizeof *v);
 
 	*v = (struct value_op){.api = a, .request = r, .what = what, .user = api_user(a, r)};
+	if (what != VALUE_READ) {
+		v->author = api_author(a, r);
+	}
 	if (!api_key(r, f, &v->key, &v->key_len) || !read_fields(v, f)) {
 		value_free(v);
 		return;

@@ -7,6 +7,7 @@
 #ifndef COORDFS_BASE_H
 #define COORDFS_BASE_H
 
+#include "core/base/author.h"
 #include "core/base/cluster_clock.h"
 #include "core/base/bearer.h"
 #include "core/base/command.h"
@@ -111,6 +112,7 @@ struct node {
 
 	const struct core_token *bearers; /* borrowed: core_set_bearers() */
 	size_t n_bearers;
+	const struct core_author *acting; /* borrowed: CORE_ACT_AS(); NULL: the node itself */
 
 	/* Given by node.c: handles a frame that this node sends to itself, within the call. */
 	void (*receive)(struct node *n, uint64_t from, const Wire__Frame *f);

@@ -154,11 +154,12 @@ static bool brings_newer_value(const struct home_line *h, const Wire__CacheRetur
 
 /* A return without a value does not prove that main memory lacks nothing, because a grant with a
  * value may have been lost. So keep our value until main memory has it. */
-static void learn(struct node *n, struct home_line *h, const Wire__CacheReturn *w)
+static void learn(struct node *n, struct home_line *h, uint64_t from, const Wire__CacheReturn *w)
 {
 	if (brings_newer_value(h, w)) {
 		drop_value(n, h);
 		cache_value_set(&h->value, w->value);
+		h->value.author = author_of_sender(n, from, w->value->author);
 		DL_APPEND2(n->caches->home_values, h, value_prev, value_next);
 	}
 	raise_index(n, h, w->index);
@@ -168,20 +169,21 @@ static void save_value(struct node *n, struct home_line *h)
 {
 	Wire__ValueWrite w = WIRE__VALUE_WRITE__INIT;
 	Wire__ValueBytes bytes = WIRE__VALUE_BYTES__INIT, *list = &bytes;
-	Wire__CacheValue value;
-	Wire__ValueAttr attr;
+	Wire__Command *command = WIRE_COMMAND(VALUE_WRITE, value_write, &w);
+	struct cache_value_wire wire;
+	const Wire__CacheValue *value = cache_value_to_wire(&h->value, &wire);
 
-	cache_value_to_wire(&h->value, &value, &attr);
-	bytes.data = value.data;
-	w.file = value.file;
+	bytes.data = value->data;
+	w.file = value->file;
 	w.begin = w.end = w.show = true;
-	w.size = value.data.len;
+	w.size = value->data.len;
 	w.bytes = &list;
-	w.n_bytes = value.data.len > 0;
-	w.version = value.version;
-	w.revision = value.revision;
-	w.attr = &attr;
-	h->saving_seq = submit_command(n, WIRE_COMMAND(VALUE_WRITE, value_write, &w), NULL);
+	w.n_bytes = value->data.len > 0;
+	w.version = value->version;
+	w.revision = value->revision;
+	w.attr = value->attr;
+	author_put(n, &h->value.author, command, &wire.author);
+	h->saving_seq = submit_command(n, command, NULL);
 }
 
 /* A node that gets a value with the line may have to write it back. So a client that may not write
@@ -269,12 +271,11 @@ void home_fini(struct node *n)
 /* A grant, with the memory that it points to. */
 struct packed_grant {
 	Wire__CacheGrant w;
-	Wire__CacheValue value;
-	Wire__ValueAttr attr;
+	struct cache_value_wire value;
 };
 
-static void pack_grant(
-	struct node *n, struct home_line *h, uint64_t number, struct packed_grant *ret_grant)
+static void pack_grant(struct node *n, struct home_line *h, uint64_t to, uint64_t number,
+	struct packed_grant *ret_grant)
 {
 	Wire__CacheGrant *w = &ret_grant->w;
 
@@ -285,8 +286,10 @@ static void pack_grant(
 	w->number = number;
 	w->index = MAX(h->index, n->caches->barrier);
 	if (h->value.data != NULL) {
-		cache_value_to_wire(&h->value, &ret_grant->value, &ret_grant->attr);
-		w->value = &ret_grant->value;
+		w->value = cache_value_to_wire(&h->value, &ret_grant->value);
+		if (raft_config_find(node_members(n), to) == NULL) {
+			w->value->author = NULL; /* only servers know tokens */
+		}
 	}
 }
 
@@ -294,7 +297,7 @@ static void send_grant(struct node *n, struct home_line *h, const struct home_ho
 {
 	struct packed_grant g;
 
-	pack_grant(n, h, to->number, &g);
+	pack_grant(n, h, to->node, to->number, &g);
 	g.w.exclusive = to->exclusive;
 	node_send_frame(n, to->node, WIRE_FRAME(CACHE_GRANT, cache_grant, &g.w));
 }
@@ -378,7 +381,7 @@ static void lend(struct node *n, struct home_line *h, uint64_t to, const Wire__C
 	if (h->lent_ms <= n->now_ms + UNMAP_MS) {
 		return;
 	}
-	pack_grant(n, h, want->number, &g);
+	pack_grant(n, h, to, want->number, &g);
 	w.grant = &g.w;
 	w.sent_ms = want->sent_ms;
 	w.loan_ms = (uint32_t)(h->lent_ms - UNMAP_MS - n->now_ms) * 9 / 10;
@@ -560,7 +563,7 @@ void home_returned(struct node *n, uint64_t from, const Wire__CacheReturn *w)
 	if (o == NULL || o->number != w->number) {
 		return; /* the node no longer has this right */
 	}
-	learn(n, h, w);
+	learn(n, h, from, w);
 	if (w->share) {
 		o->awaited_ms = o->exclusive ? 0 : o->awaited_ms;
 		o->exclusive = false;

@@ -41,20 +41,23 @@
 
 /* --- values and images ------------------------------------------------------------------------ */
 
-void cache_value_to_wire(
-	const struct cache_value *from, Wire__CacheValue *to, Wire__ValueAttr *ret_attr)
+Wire__CacheValue *cache_value_to_wire(
+	const struct cache_value *from, struct cache_value_wire *ret_wire)
 {
+	Wire__CacheValue *to = &ret_wire->value;
 	const void *bytes = NULL;
 
 	wire__cache_value__init(to);
-	value_attr_to_wire(&from->attr, ret_attr);
+	value_attr_to_wire(&from->attr, &ret_wire->attr);
 	to->file = from->file;
 	to->version = from->version;
 	to->revision = from->revision;
-	to->attr = ret_attr;
+	to->attr = &ret_wire->attr;
+	to->author = author_to_wire(&from->author, &ret_wire->author);
 	to->data.len = core_data_span(from->data, 0, &bytes);
 	to->data.data = (uint8_t *)(uintptr_t)bytes; /* packed, not written to */
 	ASSERT(to->data.len == core_data_size(from->data));
+	return to;
 }
 
 void cache_value_set(struct cache_value *to, const Wire__CacheValue *from)
@@ -66,7 +69,9 @@ void cache_value_set(struct cache_value *to, const Wire__CacheValue *from)
 		.version = from->version,
 		.revision = from->revision,
 		.attr = value_attr_from_wire(from->attr),
-		.data = core_data_new()};
+		.data = core_data_new(),
+		.author = author_from_wire(from->author)};
+	to->author.passed_on |= from->author == NULL;
 	rc = core_data_write(&to->data, 0, from->data.data, from->data.len);
 	ASSERT(rc == 0); /* wire.c accepts one piece at most */
 }
@@ -477,6 +482,7 @@ static void make_load(struct node *n, struct cache_image *im, struct load *load,
 	const bool bulk = store_takes(n, 1, bytes) &&
 			  store_takes_value(n, v, core_data_size(im->flight.data));
 	const bool stores = goes_to_store(n, im, bulk, ST_OK);
+	Wire__Author author;
 
 	l->image = im;
 	l->ready = !stores || NODE_PLANTED(PLANT_STORE_UNWAITED);
@@ -487,6 +493,9 @@ static void make_load(struct node *n, struct cache_image *im, struct load *load,
 	command.format = format_of_mark(&im->flight.attr.maker);
 	command.op_case = WIRE__COMMAND__OP_VALUE_WRITE;
 	command.value_write = &load->write;
+	if (load->write.end) {
+		author_put(n, &im->flight.author, &command, &author);
+	}
 	pack_load(l, &command);
 	n->caches->counters.written_bytes += l->len + (stores ? bytes : 0);
 	im->n_flying++;

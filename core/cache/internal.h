@@ -130,7 +130,15 @@ struct cache_value {
 	uint64_t version;
 	uint64_t revision; /* as in struct value */
 	struct core_cache_attr attr;
-	struct core_data *data; /* owned; NULL: there is no value here */
+	struct core_data *data;    /* owned; NULL: there is no value here */
+	struct core_author author; /* of its last change */
+};
+
+/* The same in a frame. */
+struct cache_value_wire {
+	Wire__CacheValue value;
+	Wire__ValueAttr attr;
+	Wire__Author author;
 };
 
 /* One command of a flight. It is submitted when its bytes are in the store, and after the commands
@@ -504,8 +512,9 @@ void images_tick(struct node *n);
 void images_fini(struct node *n);
 /* Does main memory lack this value, as far as this node has applied the log? */
 bool cache_value_is_news(const struct node *n, const struct cache_value *is);
-void cache_value_to_wire(
-	const struct cache_value *from, Wire__CacheValue *to, Wire__ValueAttr *ret_attr);
+/* Returns a pointer into `ret_wire`. */
+Wire__CacheValue *cache_value_to_wire(
+	const struct cache_value *from, struct cache_value_wire *ret_wire);
 /* Replaces `to`. */
 void cache_value_set(struct cache_value *to, const Wire__CacheValue *from);
 

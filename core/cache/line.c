@@ -129,8 +129,7 @@ static void give_back(struct node *n, uint64_t key, uint64_t number, bool share,
 {
 	uint64_t home = cache_home_of(n, key);
 	Wire__CacheReturn w = WIRE__CACHE_RETURN__INIT;
-	Wire__CacheValue value;
-	Wire__ValueAttr attr;
+	struct cache_value_wire value;
 
 	w.epoch = state_epoch(n->state);
 	w.line = key;
@@ -138,8 +137,7 @@ static void give_back(struct node *n, uint64_t key, uint64_t number, bool share,
 	w.share = share;
 	w.index = index;
 	if (along != NULL) {
-		cache_value_to_wire(&along->is, &value, &attr);
-		w.value = &value;
+		w.value = cache_value_to_wire(&along->is, &value);
 	}
 	if (home != 0) {
 		node_send_frame(n, home, WIRE_FRAME(CACHE_RETURN, cache_return, &w));

@@ -127,11 +127,13 @@ static void name_result(struct node *n, void *arg, const struct command *c)
 
 /* `command` has only its operation, and the format if that needs one. */
 static struct core_cache_op *change_names(
-	struct node *n, const Wire__Command *command, core_cache_fn *done, void *arg)
+	struct node *n, Wire__Command *command, core_cache_fn *done, void *arg)
 {
 	struct core_cache_op *op = cache_op_new(n, done, arg);
 	struct access lacks;
+	Wire__Author author;
 
+	author_stamp(n, command, &author);
 	op->change = true;
 	op->deadline_ms = names_deadline(n);
 	op->len = wire__command__get_packed_size(command);
@@ -147,6 +149,7 @@ static struct core_cache_op *change_names(
 	} else {
 		cache_op_wait_on(n, op, op->keys.of[0]);
 	}
+	command->author = NULL;
 	return op;
 }
 

@@ -390,6 +390,7 @@ static void apply_change(struct node *n, const struct value *v, struct cache_ima
 	const bool keeps_loss = change->continues && losses_have(n, v->file);
 
 	im->is.revision = MAX(last + 1, state_index(n->state) << VALUE_VERSION_SHIFT);
+	im->is.author = author_of_call(n);
 	if (rewrites(change, size)) {
 		im->rewritten = im->is.revision;
 	}

@@ -181,6 +181,7 @@ static void submit_notice(struct node *n, struct core_name name, uint64_t token,
 	struct cluster_leases *all = n->cluster_leases;
 	Wire__LockBreak w = WIRE__LOCK_BREAK__INIT;
 	Wire__Command *command = WIRE_COMMAND(LOCK_BREAK, lock_break, &w);
+	Wire__Author author;
 
 	if (!node_lives(n)) {
 		return; /* the caller asks again */
@@ -190,6 +191,7 @@ static void submit_notice(struct node *n, struct core_name name, uint64_t token,
 	w.uid = uid;
 	w.notice = true;
 	command->format = WIRE_FORMAT_LEASES;
+	author_stamp(n, command, &author);
 	all->notice_incarnation = n->lease.incarnation;
 	all->notice_seq = submit_command(n, command, NULL);
 }

@@ -34,6 +34,7 @@ struct naming {
 	unsigned set; /* of enum core_attr_set; 0: the lock is not permanent any more */
 	struct core_attr attr;
 	uint64_t token;
+	struct core_author author; /* of a forced release */
 	bool recalls; /* the command under way recalls a delegation; the operation comes after it */
 	uint8_t from_len;
 	char from[CORE_NAME_MAX];

@@ -2,7 +2,7 @@
  * leased.c - locks of HTTP clients: lists them for a new process, and gives them notice before a
  * forced release.
  *
- * A notice changes nothing in the log, and safety does not depend on it:
+ * A notice changes nothing in the state, and safety does not depend on it:
  *
  *   operator's node   LockRevoke, repeated --> holder's node: notes it; the client's next renewal
  *                                              learns of it, and the client stops and releases
@@ -69,6 +69,24 @@ static uint64_t notice_key(const Wire__LockRevoke *w)
 	return w->owner + w->token;
 }
 
+/* The holder may give up by itself. The servers then know from this command whom to report. */
+static void name_author(struct node *n, const struct claim *h, uint32_t uid)
+{
+	Wire__LockBreak w = WIRE__LOCK_BREAK__INIT;
+	Wire__Command *command = WIRE_COMMAND(LOCK_BREAK, lock_break, &w);
+	Wire__Author author;
+
+	w.name = wire_name(h->lock->name, h->lock->name_len);
+	w.token = h->token;
+	w.uid = uid;
+	w.notice = true;
+	command->format = WIRE_FORMAT_LEASES;
+	author_stamp(n, command, &author);
+	if (command->author != NULL && node_lives(n)) {
+		(void)submit_command(n, command, NULL); /* nobody waits */
+	}
+}
+
 /* Returns what is left of the notice. */
 static uint64_t send_notice(struct node *n, const struct claim *h, uint32_t uid)
 {
@@ -81,6 +99,9 @@ static uint64_t send_notice(struct node *n, const struct claim *h, uint32_t uid)
 	w.uid = uid;
 	key = notice_key(&w);
 	notice = TABLE_GET(n->locks->notices, key, key);
+	if (notice->node == 0) {
+		name_author(n, h, uid);
+	}
 	notice->node = h->of->node;
 	notice->sent_ms = n->now_ms;
 	if (notice->answered_ms == 0 || n->now_ms > notice->answered_ms + SILENCE_MS) {

@@ -188,11 +188,14 @@ struct core_op *core_lock_remove(
 static void submit_break(struct node *n, struct core_op *op)
 {
 	Wire__LockBreak force = WIRE__LOCK_BREAK__INIT;
+	Wire__Command *command = WIRE_COMMAND(LOCK_BREAK, lock_break, &force);
+	Wire__Author author;
 
 	force.name = wire_name(op->name, op->name_len);
 	force.token = op->naming->token;
 	force.uid = op->uid;
-	submit(n, op, WIRE_COMMAND(LOCK_BREAK, lock_break, &force));
+	author_put(n, &op->naming->author, command, &author);
+	submit(n, op, command);
 }
 
 struct core_op *core_lock_break(struct core *c, struct core_name name, uint64_t token, uint32_t uid,
@@ -203,6 +206,7 @@ struct core_op *core_lock_break(struct core *c, struct core_name name, uint64_t 
 
 	op->uid = uid;
 	op->naming->token = token;
+	op->naming->author = author_of_call(n);
 	locks_op_start(n, op);
 	return op;
 }

@@ -149,6 +149,7 @@ struct member_request {
 	bool promotes_learner; /* as this node saw it when it was asked */
 	uint64_t deadline_ms;
 	char addr[RAFT_ADDR_MAX];
+	struct core_author author;
 	uint64_t asked; /* the leader it was sent to; 0: not yet */
 	uint64_t asked_ms;
 	uint64_t from;         /* on the leader: who asked; 0: ourselves */

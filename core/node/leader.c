@@ -93,7 +93,7 @@ static bool is_of(const struct node *n, uint64_t from, const struct state_origin
 {
 	const struct session *s;
 
-	if (is->is_limited || (routes_know(n, from) ? is->for_members : is->for_clients)) {
+	if (is->is_vouched || (routes_know(n, from) ? is->for_members : is->for_clients)) {
 		return false;
 	}
 	if (said->seq != 0) {
@@ -154,9 +154,10 @@ static int propose(struct node *n, const ProtobufCBinaryData *command, bool pati
 }
 
 /* Copy a valid command, and add what only the leader may set: the token that limits it, the
- * format that its sender implies, and the lease clock. Protobuf merges concatenated messages. */
+ * token of its author, the format that its sender implies, and the lease clock. Protobuf merges
+ * concatenated messages. */
 static ProtobufCBinaryData complete(struct node *n, const ProtobufCBinaryData *command,
-	const struct state_origin *is, uint64_t token)
+	const struct state_origin *is, uint64_t token, const struct core_token *of_author)
 {
 	Wire__Command tail = WIRE__COMMAND__INIT;
 	ProtobufCBinaryData copy;
@@ -167,6 +168,9 @@ static ProtobufCBinaryData complete(struct node *n, const ProtobufCBinaryData *c
 	}
 	tail.lease_clock_ms = is->of_lease ? lease_timers_stamp(n) : 0;
 	tail.limited_by = token;
+	if (of_author != NULL) {
+		tail.client_token = (char *)(uintptr_t)of_author->name; /* packing only reads it */
+	}
 	copy.data = xmalloc(command->len + wire__command__get_packed_size(&tail));
 	memcpy(copy.data, command->data, command->len);
 	copy.len = command->len + wire__command__pack(&tail, copy.data + command->len);
@@ -177,6 +181,7 @@ static int append(struct node *n, uint64_t from, const ProtobufCBinaryData *comm
 	const struct state_origin *said, const Wire__Propose *p)
 {
 	ProtobufCBinaryData amended = {0}, completed = {0}, restamped;
+	const struct core_token *of_author;
 	struct state_origin is = {0};
 	int rc = vet(n, from, command, said, &is);
 
@@ -192,8 +197,9 @@ static int append(struct node *n, uint64_t from, const ProtobufCBinaryData *comm
 	if (is.is_stored && routes_know(n, from)) {
 		is.format = MAX(is.format, WIRE_FORMAT_UPLOADS);
 	}
-	if (p->limited_by != 0 || is.of_lease || is.is_stored) {
-		completed = complete(n, command, &is, p->limited_by);
+	of_author = is.has_author ? routes_token(n, from) : NULL;
+	if (p->limited_by != 0 || is.of_lease || is.is_stored || of_author != NULL) {
+		completed = complete(n, command, &is, p->limited_by, of_author);
 		command = &completed;
 	}
 	rc = propose(n, command, p->patient);

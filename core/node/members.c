@@ -215,6 +215,20 @@ static bool leaves_majority(struct node *n, struct member_request *r)
 	return false;
 }
 
+/* As raft_change_config(). Each server reports the author when it applies the entry. */
+static int change_config(struct node *n, enum raft_change change, uint64_t id, const char *addr,
+	const struct core_author *by)
+{
+	Wire__RaftConfig note = WIRE__RAFT_CONFIG__INIT;
+	CLEANUP(freep) uint8_t *packed = NULL;
+	Wire__Author author;
+
+	note.author = author_to_wire(by, &author);
+	packed = xmalloc(wire__raft_config__get_packed_size(&note));
+	return raft_change_config_with(
+		n->raft, change, id, addr, packed, wire__raft_config__pack(&note, packed));
+}
+
 static void make_change(struct node *n, struct member_request *r)
 {
 	char text[sizeof(struct member_name) + 128];
@@ -257,7 +271,7 @@ static void make_change(struct node *n, struct member_request *r)
 	if (r->change == RAFT_REMOVE && r->id == n->o.raft.id && !stall_may_leave(n)) {
 		return; /* the tick looks again */
 	}
-	rc = raft_change_config(n->raft, r->change, r->id, r->addr);
+	rc = change_config(n, r->change, r->id, r->addr, &r->author);
 	if (rc == -EBUSY || rc == -EAGAIN) {
 		r->check_term = 0;
 		return; /* the tick tries again, with new answers */
@@ -282,6 +296,7 @@ static void make_change(struct node *n, struct member_request *r)
 static void ask_leader(struct node *n, struct member_request *r, uint64_t leader)
 {
 	Wire__MemberChange m = WIRE__MEMBER_CHANGE__INIT;
+	Wire__Author author;
 
 	r->asked = leader;
 	r->asked_ms = n->now_ms;
@@ -289,6 +304,7 @@ static void ask_leader(struct node *n, struct member_request *r, uint64_t leader
 	m.id = r->any_id ? 0 : r->id;
 	m.addr = r->addr;
 	m.request = r->request;
+	m.author = author_to_wire(&r->author, &author);
 	node_send_frame(n, leader, WIRE_FRAME(MEMBER_CHANGE, member_change, &m));
 }
 
@@ -337,6 +353,7 @@ void node_change_member(struct node *n, enum raft_change change, uint64_t id, co
 	const struct raft_server *s = raft_config_find(raft_config(n->raft), id);
 
 	r->promotes_learner = change == RAFT_PROMOTE && s != NULL && !s->voter;
+	r->author = author_of_call(n);
 	r->done = done; /* the tick begins it */
 	r->arg = arg;
 }
@@ -373,6 +390,7 @@ void members_frame(struct node *n, uint64_t from, const Wire__MemberChange *m)
 	}
 	r = request_new(n, m->request, (enum raft_change)m->op, m->id, m->addr);
 	r->from = from;
+	r->author = author_of_sender(n, from, m->author);
 	advance(n, r);
 }
 
@@ -467,6 +485,7 @@ void members_tick(struct node *n)
 void members_promote(struct node *n)
 {
 	const struct raft_config *config = raft_config(n->raft);
+	const struct core_author self = author_of_call(n);
 	uint32_t voters = 0;
 
 	for (size_t i = 0; i < config->n; i++) {
@@ -477,7 +496,7 @@ void members_promote(struct node *n)
 
 		if (!config->servers[i].voter && !config->servers[i].demoted &&
 			state_member_uuid(n->state, id) != NULL &&
-			raft_change_config(n->raft, RAFT_PROMOTE, id, NULL) == 0) {
+			change_config(n, RAFT_PROMOTE, id, NULL, &self) == 0) {
 			return; /* one at a time */
 		}
 	}

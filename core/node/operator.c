@@ -3,7 +3,6 @@
  * the time of a backup.
  */
 #include "include/coordfs/backup.h"
-#include "include/coordfs/http_tokens.h"
 #include "include/coordfs/token.h"
 #include "core/base/base.h"
 #include "core/clients/clients.h"
@@ -96,6 +95,7 @@ static enum status propose(
 {
 	CLEANUP(freep) void *packed = NULL;
 	struct operator_change *change;
+	Wire__Author author;
 
 	if (n->stopping || !node_lives(n) || !cluster_clock_is_known(n)) {
 		return n->stopping ? ST_SHUTDOWN : ST_LOST;
@@ -104,6 +104,7 @@ static enum status propose(
 		return ST_TOO_OLD;
 	}
 	command->format = format;
+	author_stamp(n, command, &author);
 	packed = xmalloc(wire__command__get_packed_size(command));
 	change = xmalloc(sizeof *change);
 	*change = (struct operator_change){done, arg};

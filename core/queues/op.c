@@ -503,6 +503,17 @@ static struct core_queue_op *op_new(
 	return op_begin(n, op_make(n, command, done, arg));
 }
 
+/* For a command that the servers report with its author. */
+static struct core_queue_op *act_new(
+	struct node *n, const Wire__Command *command, core_queue_fn *done, void *arg)
+{
+	Wire__Command stamped = *command;
+	Wire__Author author;
+
+	author_stamp(n, &stamped, &author);
+	return op_new(n, &stamped, done, arg);
+}
+
 struct core_queue_op *queue_op_begin(
 	struct node *n, const Wire__Command *command, core_queue_fn *done, void *arg)
 {
@@ -934,7 +945,7 @@ struct core_queue_op *core_queue_remove(
 	w.name = wire_name(name.bytes, name.len);
 	w.queue = queue;
 	return impatient(node_of_core(c),
-		op_new(node_of_core(c), WIRE_COMMAND(QUEUE_REMOVE, queue_remove, &w), done, arg));
+		act_new(node_of_core(c), WIRE_COMMAND(QUEUE_REMOVE, queue_remove, &w), done, arg));
 }
 
 struct core_queue_op *core_queue_rename(struct core *c, struct core_name name, uint64_t queue,
@@ -981,7 +992,7 @@ struct core_queue_op *core_queue_set_attr(struct core *c, uint64_t queue,
 	w.gid = attr->gid;
 	w.mode = attr->mode;
 	QUEUE_SETTINGS_COPY(&w, attr);
-	return op_new(node_of_core(c), command, done, arg);
+	return act_new(node_of_core(c), command, done, arg);
 }
 
 struct core_queue_op *core_queue_move(
@@ -1009,5 +1020,5 @@ struct core_queue_op *core_queue_move(
 	w.ids = (uint64_t *)(uintptr_t)move->ids; /* only read */
 	w.n_ids = move->n;
 	w.up_to = move->skip ? 0 : move->up_to;
-	return op_new(n, command, done, arg);
+	return act_new(n, command, done, arg);
 }

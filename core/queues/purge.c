@@ -16,6 +16,7 @@ enum place {
 
 struct core_purge {
 	struct node *node; /* borrowed */
+	struct core_author author;
 	uint64_t queue;
 	enum core_purge_what what;
 	uint64_t last_id; /* that the log may have given out at the beginning */
@@ -42,6 +43,7 @@ static void report(const struct core_purge *p, bool complete)
 	Wire__QueuePurged purged = WIRE__QUEUE_PURGED__INIT;
 	Wire__QueueMove w = WIRE__QUEUE_MOVE__INIT;
 	Wire__Command *command = WIRE_COMMAND(QUEUE_MOVE, queue_move, &w);
+	Wire__Author author;
 
 	purged.messages = p->removed + (p->op != NULL ? p->removing : 0);
 	purged.only_delayed = p->what == CORE_PURGE_DELAYED;
@@ -49,6 +51,7 @@ static void report(const struct core_purge *p, bool complete)
 	w.queue = p->queue;
 	w.purged = &purged;
 	command->format = WIRE_FORMAT_JOBS;
+	author_put(p->node, &p->author, command, &author);
 	if ((complete || purged.messages > 0) && node_lives(p->node)) {
 		(void)submit_command(p->node, command, NULL); /* nothing waits for the result */
 	}
@@ -160,6 +163,7 @@ struct core_purge *core_queue_purge(
 	struct core_purge *p = xcalloc(1, sizeof *p);
 
 	*p = (struct core_purge){.node = node_of_core(c),
+		.author = author_of_call(node_of_core(c)),
 		.queue = queue,
 		.what = what,
 		.last_id = last_id(node_of_core(c)),

@@ -198,19 +198,30 @@ static int change(const struct raft *r, struct raft_config *c, enum raft_change 
 	return -EINVAL;
 }
 
-static void append_config(struct raft *r, const struct raft_config *c)
+static void append_config(
+	struct raft *r, const struct raft_config *c, const void *note, size_t note_len)
 {
 	uint8_t *data;
 	size_t len;
 	struct raft_entry *e;
 
 	raft_config_encode(c, &data, &len);
-	e = raft_entry_new(rlog_last(&r->log) + 1, r->term, RAFT_CONFIG, data, len);
+	if (note_len > 0) {
+		data = xrealloc(data, len + note_len);
+		memcpy(data + len, note, note_len);
+	}
+	e = raft_entry_new(rlog_last(&r->log) + 1, r->term, RAFT_CONFIG, data, len + note_len);
 	free(data);
 	raft_append_entry(r, e);
 }
 
 int raft_change_config(struct raft *r, enum raft_change what, uint64_t id, const char *addr)
+{
+	return raft_change_config_with(r, what, id, addr, NULL, 0);
+}
+
+int raft_change_config_with(struct raft *r, enum raft_change what, uint64_t id, const char *addr,
+	const void *note, size_t note_len)
 {
 	struct raft_config c;
 	int rc;
@@ -228,7 +239,7 @@ int raft_change_config(struct raft *r, enum raft_change what, uint64_t id, const
 	ASSERT(rc == 0);
 	rc = change(r, &c, what, id, addr);
 	if (rc == 0) {
-		append_config(r, &c);
+		append_config(r, &c, note, note_len);
 	}
 	raft_config_fini(&c);
 	return rc;

@@ -1,9 +1,9 @@
 /*
- * audit.c - events and log lines that name the machine and the token behind a removal, a broken
- * lock or a refusal, and the reader that may have lost messages.
+ * audit.c - events and log lines that name the author of an act or of a refused request,
+ * and the reader that may have lost messages.
  *
- * A script can cause thousands of each, so each kind has a budget. The next report after a gap has
- * the number of those that were left out.
+ * A script can cause thousands of some kinds, so these have a budget. The next report after a gap
+ * has the number of those that were left out.
  */
 #include "core/reports/audit.h"
 
@@ -12,66 +12,105 @@
 
 #include "core/reports/keys.h"
 
-static void log_line(struct node *n, const struct audit *a, const struct audit_budget *b)
-{
-	char name[TRACE_NAME_BYTES(RIGHTS_TEXT_BYTES)], host[TRACE_NAME_BYTES(STATE_HOST_MAX)];
-	const char *machine = state_member_host(n->state, a->node);
-	char more[sizeof " path=" + sizeof name] = "";
+/* A line is cut at about 1000 bytes, and its author comes last. So a name, whose escapes can take
+ * six times its length, and each text get only so many. */
+#define QUOTED_MAX 300u
 
-	if (a->only != NULL) {
-		(void)snprintf(
-			more, sizeof more, " messages=%" PRIu64 " only=%s", a->messages, a->only);
-	} else if (a->of_lock) {
+static void print_quoted(struct wire_buf *line, const char *field, struct core_name name)
+{
+	char quoted[TRACE_NAME_BYTES(QUOTED_MAX)];
+	size_t len = MIN(name.len, QUOTED_MAX);
+
+	while (strlen(trace_name(quoted, name.bytes, len)) > QUOTED_MAX) {
+		len -= len / 16 + 1;
+	}
+	wire_buf_print(line, "%s=%s ", field, quoted);
+}
+
+static void print_detail(struct wire_buf *line, const struct audit_detail *d)
+{
+	if (d->word != NULL) {
+		wire_buf_print(line, "%s=%s ", d->field, d->word);
+	} else if (d->text.bytes != NULL) {
+		print_quoted(line, d->field, d->text);
+	} else {
+		wire_buf_print(line, "%s=%" PRIu64 " ", d->field, d->number);
+	}
+}
+
+static void log_line(struct node *n, const struct audit *a, uint64_t left_out)
+{
+	struct wire_buf line = {0};
+
+	if (a->field != NULL) {
+		print_quoted(&line, a->field, a->name);
+	}
+	if (a->of_lock) {
 		const struct core_lock_path path = key_of_lock(n->state, a->name, true);
 
 		if (path.text[0] != '\0') {
-			(void)snprintf(more, sizeof more, " path=%s",
-				trace_name(name, path.text, strnlen(path.text, RIGHTS_TEXT_BYTES)));
+			print_quoted(
+				&line, "path", (struct core_name){path.text, strlen(path.text)});
 		}
 	}
-	TRACE(&n->o.raft.trace, TRACE_INFO, a->event,
-		"%s=%s%s node=%" PRIu64 " host=%s token=\"%s\" left_out=%" PRIu64, a->field,
-		trace_name(name, a->name.bytes, MIN(a->name.len, RIGHTS_TEXT_BYTES)), more, a->node,
-		trace_name(host, machine, strlen(machine)), a->token, b->left_out);
+	for (size_t i = 0; i < AUDIT_DETAILS && a->details[i].field != NULL; i++) {
+		print_detail(&line, &a->details[i]);
+	}
+	wire_buf_append(&line, "", 1);
+	TRACE(&n->o.raft.trace, TRACE_INFO, a->event, "%s%s left_out=%" PRIu64,
+		(const char *)line.data, author_text(&a->by).text, left_out);
+	wire_buf_fini(&line);
 }
 
 bool audit_log(struct node *n, struct audit_budget *b, const struct audit *a)
 {
-	if (!audit_spend(b, n->now_ms)) {
+	if (b != NULL && !audit_spend(b, n->now_ms)) {
 		return false;
 	}
-	log_line(n, a, b);
-	b->left_out = 0;
+	log_line(n, a, b != NULL ? b->left_out : 0);
+	if (b != NULL) {
+		b->left_out = 0;
+	}
 	return true;
+}
+
+static void put_detail(struct json *j, const struct audit_detail *d)
+{
+	if (d->word != NULL) {
+		json_string(j, d->field, d->word);
+	} else if (d->text.bytes != NULL) {
+		json_bytes(j, d->field, d->text.bytes, d->text.len);
+	} else {
+		json_u64(j, d->field, d->number);
+	}
 }
 
 bool audit_report(struct node *n, struct events *e, struct audit_budget *b, const struct audit *a)
 {
-	const uint64_t left_out = b->left_out;
-	const char *host = state_member_host(n->state, a->node);
+	const uint64_t left_out = b != NULL ? b->left_out : 0;
 	struct json *j;
 
 	if (!audit_log(n, b, a)) {
 		return false;
 	}
 	j = events_begin(e, a->unix_ms, a->event);
-	if (!a->is_private) {
+	if (a->field != NULL && !a->is_private) {
 		json_bytes(j, a->field, a->name.bytes, a->name.len);
 	}
 	if (a->of_lock) {
 		key_add_lock_path(j, n->state, a->name, false);
 	}
-	if (a->only != NULL) {
-		json_u64(j, "messages", a->messages);
-		json_string(j, "only", a->only);
+	for (size_t i = 0; i < AUDIT_DETAILS && a->details[i].field != NULL; i++) {
+		put_detail(j, &a->details[i]);
 	}
-	json_u64(j, "node", a->node);
-	if (host[0] != '\0') {
-		json_bytes(j, "host", host, strlen(host));
+	json_u64(j, "node", a->by.node);
+	if (a->by.host[0] != '\0') {
+		json_bytes(j, "host", a->by.host, strlen(a->by.host));
 	}
-	if (a->token[0] != '\0') {
-		json_string(j, "token_name", a->token);
+	if (a->by.token[0] != '\0') {
+		json_bytes(j, "token_name", a->by.token, strlen(a->by.token));
 	}
+	author_json(j, "author", &a->by);
 	if (left_out > 0) {
 		json_u64(j, "left_out", left_out);
 	}

@@ -1,5 +1,6 @@
 /*
- * audit.h - reports who has removed, broken or lost something, or was refused, at a bounded rate.
+ * audit.h - reports who has changed, removed, broken or lost something, or was refused, at a
+ * bounded rate.
  */
 #ifndef COORDFS_AUDIT_H
 #define COORDFS_AUDIT_H
@@ -8,20 +9,28 @@
 #include "core/base/base.h"
 #include "core/reports/events.h"
 
-struct audit {
-	const char *event;
-	const char *field; /* that has the name */
-	struct core_name name;
-	bool is_private;   /* all users read events, so only the log has the name */
-	uint64_t node;     /* that has acted */
-	const char *token; /* its name; empty: none, or unknown */
-	uint64_t unix_ms;
-	const char *only;  /* of a purge: the kind of its messages; else NULL */
-	uint64_t messages; /* of a purge */
-	bool of_lock;      /* `name` is that of a lock, which may have a path */
+#define AUDIT_DETAILS 3
+
+/* A further field of a report. It has a word or a text, or else the number. */
+struct audit_detail {
+	const char *field; /* NULL: there is none */
+	const char *word;  /* a literal without blanks */
+	struct core_name text;
+	uint64_t number;
 };
 
-/* Write a line to the log. Returns false if the budget is spent. */
+struct audit {
+	const char *event;
+	const char *field; /* that has the name; NULL: there is none */
+	struct core_name name;
+	bool is_private; /* all users read events, so only the log has the name */
+	bool of_lock;    /* `name` is that of a lock, which may have a path */
+	struct audit_detail details[AUDIT_DETAILS];
+	struct core_author by;
+	uint64_t unix_ms;
+};
+
+/* Write a line to the log. Returns false if the budget is spent. `b` NULL: there is no limit. */
 bool audit_log(struct node *n, struct audit_budget *b, const struct audit *a);
 /* The same, and an event. */
 bool audit_report(struct node *n, struct events *e, struct audit_budget *b, const struct audit *a);

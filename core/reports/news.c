@@ -12,7 +12,7 @@
 #include "core/base/lease_label.h"
 #include "core/locks/locks.h"
 #include "core/queues/queues.h"
-#include "core/reports/audit.h"
+#include "core/reports/acts/acts.h"
 #include "core/reports/keys.h"
 #include "core/state/access.h"
 #include "core/state/leases/cluster_lease.h"
@@ -41,7 +41,8 @@ struct news {
 	uint64_t known_index;       /* end of the log at the start: reported by former processes */
 	uint64_t told_index;        /* readers were told all events up to here by the predecessor */
 	struct raft_config members; /* last committed ones; owned */
-	struct audit_budget removals, purges, breaks, refusals, overdue, bursts;
+	struct acts acts;
+	struct audit_budget breaks, refusals, overdue, bursts;
 	struct broken_holder broken[BROKEN_MAX]; /* by the command that is being applied */
 	size_t n_broken;
 	struct departure departures[NEWS_DEPARTURES];
@@ -130,14 +131,23 @@ static bool is_replayed(const struct node *n)
 	return state_index(n->state) <= n->news->known_index;
 }
 
+static struct core_author machine_with(const struct node *n, uint64_t node, const char *token)
+{
+	struct core_author a = {.node = node};
+
+	(void)snprintf(a.host, sizeof a.host, "%s", state_member_host(n->state, node));
+	(void)snprintf(a.token, sizeof a.token, "%s", token);
+	return a;
+}
+
 static bool report_denied(
 	struct node *n, uint64_t node, const char *token, const struct access *lacks)
 {
 	char text[RIGHTS_TEXT_BYTES];
 
 	return audit_report(n, &n->news->events, &n->news->refusals,
-		&(struct audit){"access.denied", "needs", {text, access_text(lacks, text)}, false,
-			node, token, n->unix_ms});
+		&(struct audit){"access.denied", "needs", {text, access_text(lacks, text)},
+			.by = machine_with(n, node, token), .unix_ms = n->unix_ms});
 }
 
 bool news_denied(
@@ -153,13 +163,22 @@ void core_report_denied(struct core *c, const char *token, const struct access *
 	(void)report_denied(n, n->o.raft.id, token, a);
 }
 
-void core_report_break(struct core *c, const char *token, struct core_name lock)
+void core_report_break(struct core *c, struct core_name lock)
 {
 	struct node *n = node_of_core(c);
 
 	(void)audit_report(n, &n->news->events, &n->news->breaks,
-		&(struct audit){"lock.break_asked", "lock", lock, false, n->o.raft.id, token,
-			n->unix_ms, .of_lock = true});
+		&(struct audit){"lock.break_asked", "lock", lock, .of_lock = true,
+			.by = author_of_call(n), .unix_ms = n->unix_ms});
+}
+
+void core_report_act(struct core *c, const char *event, const char *field, const char *text)
+{
+	struct node *n = node_of_core(c);
+
+	(void)audit_report(n, &n->news->events, NULL,
+		&(struct audit){event, field, {text, field != NULL ? strlen(text) : 0},
+			.by = author_of_call(n), .unix_ms = n->unix_ms});
 }
 
 void news_overdue(struct node *n, uint64_t client)
@@ -167,59 +186,25 @@ void news_overdue(struct node *n, uint64_t client)
 	static const char why[] = "it keeps others waiting for longer than its --max-ttl";
 
 	(void)audit_report(n, &n->news->events, &n->news->overdue,
-		&(struct audit){"client.overdue", "why", {why, sizeof why - 1}, false, client,
-			name_of(n->token_of(n, client)), n->unix_ms});
+		&(struct audit){"client.overdue", "why", {why, sizeof why - 1},
+			.by = author_of_sender(n, client, NULL), .unix_ms = n->unix_ms});
 }
 
-static void tell_purged(struct node *n, const Wire__QueueMove *w, struct audit a)
-{
-	const struct queue *q = state_queue_of_serial(n->state, w->queue);
-
-	a.event = "queue.purged";
-	a.field = "queue";
-	a.name = (struct core_name){q->name, q->name_len};
-	a.messages = w->purged->messages;
-	a.only = w->purged->only_dead ? "dead" : w->purged->only_delayed ? "delayed" : "pending";
-	a.token = name_of(n->token_of(n, a.node));
-	(void)audit_report(n, &n->news->events, &n->news->purges, &a);
-}
-
-/* Only servers know tokens, and see all removals. */
+/* Only servers know tokens, and see all commands. */
 void news_applied(struct node *n, const struct applied_command *c)
 {
-	const Wire__Command *cmd = c->command;
-	struct audit a = {.node = c->node, .unix_ms = cmd->unix_ms};
-	struct access path;
-
-	if (n->o.client || is_replayed(n)) {
+	if (n->o.client) {
+		return;
+	}
+	acts_note_notice(n, &n->news->acts, c);
+	if (is_replayed(n)) {
 		return;
 	}
 	if (c->status == ST_FORBIDDEN) {
-		(void)news_denied(n, c->node, state_token(n->state, cmd->limited_by), c->lacks);
-	} else if (c->status == ST_OK && cmd->op_case == WIRE__COMMAND__OP_QUEUE_MOVE &&
-		   cmd->queue_move->purged != NULL) {
-		tell_purged(n, cmd->queue_move, a);
-	} else if (c->status == ST_OK && cmd->op_case == WIRE__COMMAND__OP_QUEUE_REMOVE) {
-		a.event = "queue.removed";
-		a.field = "queue";
-		a.name = (struct core_name){
-			cmd->queue_remove->name.data, cmd->queue_remove->name.len};
-	} else if (c->status == ST_OK && cmd->op_case == WIRE__COMMAND__OP_VALUE_REMOVE &&
-		   cmd->value_remove->directory) {
-		const Wire__ValueRemove *w = cmd->value_remove;
-		const struct value *dir = state_value(n->state, w->dir);
-
-		(void)access_of_path(
-			&path, VERB_WRITE, dir, (struct core_name){w->name.data, w->name.len});
-		a.event = "directory.removed";
-		a.field = "key";
-		a.name = (struct core_name){path.name, path.len};
-		a.is_private = !key_dir_is_public(dir);
+		(void)news_denied(
+			n, c->node, state_token(n->state, c->command->limited_by), c->lacks);
 	}
-	if (a.event != NULL) {
-		a.token = name_of(n->token_of(n, c->node));
-		(void)audit_report(n, &n->news->events, &n->news->removals, &a);
-	}
+	acts_applied(n, &n->news->events, &n->news->acts, c);
 }
 
 void news_broken(struct node *n, const struct lock *l, const struct claim *c)
@@ -251,22 +236,24 @@ void news_forced(struct node *n, const struct lock *l, const struct session *by,
 	size_t holders)
 {
 	struct json *j = events_begin(&n->news->events, state_unix_ms(n->state), "lock.forced");
-	const char *token = name_of(n->token_of(n, by->node));
+	struct audit a = {"lock.forced", "lock", {l->name, l->name_len}, .of_lock = true};
 
 	json_bytes(j, "lock", l->name, l->name_len);
-	key_add_lock_path(j, n->state, (struct core_name){l->name, l->name_len}, false);
+	key_add_lock_path(j, n->state, a.name, false);
 	put_machine(j, by);
-	if (token[0] != '\0') {
-		json_string(j, "token_name", token);
+	if (!n->o.client) {
+		a.by = acts_author_of_break(n, &n->news->acts, a.name, by->node);
+		author_json(j, "author", &a.by);
+	}
+	if (a.by.token[0] != '\0') {
+		json_bytes(j, "token_name", a.by.token, strlen(a.by.token));
 	}
 	json_u64(j, "uid", uid);
 	json_u64(j, "locks_lost", holders);
 	put_broken(n, j);
 	events_end(&n->news->events);
 	if (!n->o.client && !is_replayed(n)) {
-		(void)audit_log(n, &n->news->breaks,
-			&(struct audit){"lock.forced", "lock", {l->name, l->name_len}, false,
-				by->node, token, .of_lock = true});
+		(void)audit_log(n, &n->news->breaks, &a);
 	}
 }
 
@@ -412,7 +399,9 @@ void news_leader(struct node *n)
 	events_end(&w->events);
 }
 
-static void tell_member(struct node *n, const char *event, const struct raft_server *s)
+/* `by` NULL: this machine has not applied the entry of the change. */
+static void tell_member(struct node *n, const char *event, const struct raft_server *s,
+	const struct core_author *by)
 {
 	struct json *j = events_begin(&n->news->events, n->unix_ms, event);
 
@@ -420,27 +409,35 @@ static void tell_member(struct node *n, const char *event, const struct raft_ser
 	json_string(j, "addr", s->addr);
 	json_bool(j, "voter", s->voter);
 	put_host(n, j, "host", s->id);
+	if (by != NULL && by->node != 0) {
+		author_json(j, "author", by);
+	}
 	events_end(&n->news->events);
+	if (by != NULL) {
+		(void)audit_log(n, NULL,
+			&(struct audit){event, "addr", {s->addr, strlen(s->addr)},
+				.details = {{"member", .number = s->id}}, .by = *by});
+	}
 }
 
-static void tell_changes(
-	struct node *n, const struct raft_config *before, const struct raft_config *now)
+static void tell_changes(struct node *n, const struct raft_config *before,
+	const struct raft_config *now, const struct core_author *by)
 {
 	for (size_t i = 0; i < now->n; i++) {
 		const struct raft_server *s = &now->servers[i];
 		const struct raft_server *old = raft_config_find(before, s->id);
 
 		if (old == NULL) {
-			tell_member(n, "member.added", s);
+			tell_member(n, "member.added", s, by);
 		} else if (s->voter && !old->voter) {
-			tell_member(n, "member.promoted", s);
+			tell_member(n, "member.promoted", s, by);
 		} else if (!s->voter && old->voter) {
-			tell_member(n, "member.demoted", s);
+			tell_member(n, "member.demoted", s, by);
 		}
 	}
 	for (size_t i = 0; i < before->n; i++) {
 		if (raft_config_find(now, before->servers[i].id) == NULL) {
-			tell_member(n, "member.removed", &before->servers[i]);
+			tell_member(n, "member.removed", &before->servers[i], by);
 		}
 	}
 }
@@ -456,7 +453,9 @@ void news_members(struct node *n, uint64_t index)
 	const struct raft_config *now = raft_config_at(n->raft, index);
 
 	if (index > n->news->known_index) {
-		tell_changes(n, &n->news->members, now);
+		const struct core_author by = acts_author_of_config(n, index);
+
+		tell_changes(n, &n->news->members, now, &by);
 	}
 	know_members(n, now);
 }
@@ -464,7 +463,7 @@ void news_members(struct node *n, uint64_t index)
 void news_client_members(struct node *n, bool first)
 {
 	if (!first) {
-		tell_changes(n, &n->news->members, node_members(n));
+		tell_changes(n, &n->news->members, node_members(n), NULL);
 	}
 	know_members(n, node_members(n));
 }
@@ -557,7 +556,7 @@ void news_restored(struct node *n)
 
 	json_u64(j, "index", state_index(n->state));
 	events_end(&n->news->events);
-	tell_changes(n, &n->news->members, node_members(n));
+	tell_changes(n, &n->news->members, node_members(n), NULL);
 	know_members(n, node_members(n));
 }
 

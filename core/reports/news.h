@@ -37,7 +37,7 @@ void news_dropped(struct node *n, const struct lock *l, const struct claim *c);
 void news_broken(struct node *n, const struct lock *l, const struct claim *c);
 void news_forced(struct node *n, const struct lock *l, const struct session *by, uint32_t uid,
 	size_t holders);
-/* Report removals of queues and directories, purges, and refused commands. */
+/* Report the acts of acts/acts.h, and refused commands. */
 void news_applied(struct node *n, const struct applied_command *c);
 /* `token` may be NULL. Returns false if there have been too many reports. */
 bool news_denied(struct node *n, uint64_t client, const struct core_token *token,

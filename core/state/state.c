@@ -7,6 +7,7 @@
 #include <errno.h>
 
 #include "core/state/access.h"
+#include "core/state/author.h"
 #include "core/state/backlog/salvage.h"
 #include "core/state/queues/finished.h"
 #include "core/state/queues/leased.h"
@@ -406,7 +407,8 @@ static struct state_origin origin_of(const Wire__Command *cmd)
 	o.format = cmd->format;
 	o.moves = cmd->op_case == WIRE__COMMAND__OP_QUEUE_MOVE;
 	o.of_lease = is_of_lease(cmd);
-	o.is_limited = cmd->limited_by != 0;
+	o.has_author = command_has_author(cmd);
+	o.is_vouched = cmd->limited_by != 0 || cmd->client_token[0] != '\0';
 	o.is_stored = cmd->stored != 0;
 	o.for_members = cmd->op_case == WIRE__COMMAND__OP_TOKEN_ADD ||
 			cmd->op_case == WIRE__COMMAND__OP_TOKEN_REVOKE ||
@@ -492,6 +494,11 @@ uint64_t state_index(const struct state *s)
 bool state_is_applying(const struct state *s)
 {
 	return s->command != NULL;
+}
+
+const Wire__Command *state_command(const struct state *s)
+{
+	return s->command;
 }
 
 uint64_t state_epoch(const struct state *s)

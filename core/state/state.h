@@ -274,7 +274,8 @@ struct state_origin {
 	bool is_stored;   /* its bytes are in the store */
 	bool for_members; /* a client must not send it */
 	bool for_clients; /* a member must not send it */
-	bool is_limited;  /* it has `limited_by`, which only the leader may set */
+	bool has_author;  /* see command_has_author() */
+	bool is_vouched;  /* it has `limited_by` or `client_token`, which only the leader may set */
 	struct log_time time;
 };
 
@@ -294,6 +295,8 @@ void state_skip_lost(struct state *s, uint64_t index);
 uint64_t state_index(const struct state *s);
 /* Is this called from a hook, in the middle of a command? */
 bool state_is_applying(const struct state *s);
+/* The command that is being applied, or NULL. */
+const Wire__Command *state_command(const struct state *s);
 uint64_t state_epoch(const struct state *s);
 /* The newest format among the commands applied so far, without pushes; at least WIRE_FORMAT. */
 uint32_t state_format(const struct state *s);

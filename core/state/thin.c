@@ -128,6 +128,8 @@ void thin_put_command(const struct state *s, const struct applied_command *c, st
 		command.limited_by = 0;
 		command.bearer = NULL;
 	}
+	command.author = NULL; /* only servers know tokens */
+	command.client_token = NULL;
 	record.last_seq = c->last_seq;
 	record.record_case = WIRE__FEED_RECORD__RECORD_COMMAND;
 	record.command = &command;

@@ -23,10 +23,10 @@ static const char report_sentences[] = " reason text ";
 
 /* Fields of the log with names or sentences. "token" is the name of a token. */
 static const char log_fields[] = " addr advice cause connect copies dir effect error fault file "
-				 "from host how key listen lock "
+				 "from host how key kind level listen lock "
 				 "mount name needs next only path program queue reason role server "
-				 "round_trips_ms status store text to token "
-				 "what why ";
+				 "round_trips_ms settings status step store text to token "
+				 "what which why ";
 
 /* Options whose values are shown. Those for a file with a secret are missing on purpose: people
  * give the secret itself by mistake. */

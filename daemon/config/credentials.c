@@ -11,7 +11,7 @@
 
 #include "common/sha256.h"
 #include "common/format.h"
-#include "include/coordfs/http_tokens.h"
+#include "include/coordfs/token.h"
 #include "include/coordfs/ranges.h"
 #include "include/coordfs/util.h"
 #include "api/httpd/httpd.h"

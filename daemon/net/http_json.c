@@ -86,3 +86,11 @@ void http_explain(const char *node, int status, const char *body, char *err, siz
 	}
 	cJSON_Delete(json);
 }
+
+struct core_author http_author_by_secret(const struct http_request *r)
+{
+	struct core_author author = {.token = CORE_AUTHOR_SECRET};
+
+	http_peer_addr(r, author.from, sizeof author.from);
+	return author;
+}

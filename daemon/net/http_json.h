@@ -6,6 +6,7 @@
 
 #include <cjson/cJSON.h>
 
+#include "include/coordfs/author.h"
 #include "api/httpd/httpd.h"
 
 /* Takes `body`. */
@@ -23,5 +24,7 @@ uint64_t http_json_digits(const cJSON *item);
 
 /* For clients: explain in one sentence why `node` has refused a request. */
 void http_explain(const char *node, int status, const char *body, char *err, size_t err_size);
+/* The author of a request on the node's port. */
+struct core_author http_author_by_secret(const struct http_request *r);
 
 #endif

@@ -23,6 +23,7 @@ struct breaking {
 	uint8_t bytes[CORE_NAME_MAX];
 	uint64_t up_to; /* token of the newest holder that is meant; 0: all */
 	uint32_t uid;
+	struct core_author author;
 	bool gave_notice;
 	struct due poll;    /* during the notice */
 	struct core_op *op; /* borrowed from the core; NULL: during the notice */
@@ -62,6 +63,7 @@ static void on_poll(struct due *d)
 	struct core_lock_info info;
 	struct core_health health;
 	bool has_notice;
+	CORE_ACT_AS(core, &b->author);
 
 	b->port.begin(b->port.ctx);
 	has_notice = core_lock_give_notice(core, b->name, b->up_to, b->uid) != 0;
@@ -85,11 +87,12 @@ static void on_poll(struct due *d)
 }
 
 void locks_http_break(const struct locks_port *port, struct http_request *r, struct core_name name,
-	uint64_t up_to, uint32_t uid)
+	uint64_t up_to, uint32_t uid, const struct core_author *author)
 {
 	struct breaking *b = xmalloc(sizeof *b);
 
-	*b = (struct breaking){.port = *port, .request = r, .up_to = up_to, .uid = uid};
+	*b = (struct breaking){
+		.port = *port, .request = r, .up_to = up_to, .uid = uid, .author = *author};
 	b->name = (struct core_name){memcpy(b->bytes, name.bytes, name.len), name.len};
 	http_wait(r, on_gone, b);
 	on_poll(&b->poll);
@@ -176,7 +179,9 @@ void locks_http_request(struct node *n, struct dues *dues, void (*begin)(void *c
 	} else if (token != NULL && http_json_digits(token) == 0) {
 		http_answer_error(r, 400, "EINVAL", "'token' is not a string of digits");
 	} else {
+		const struct core_author author = http_author_by_secret(r);
+
 		/* As uid 0: a client with the cluster's secret may release any lock. */
-		locks_http_break(&port, r, name, http_json_digits(token), 0);
+		locks_http_break(&port, r, name, http_json_digits(token), 0, &author);
 	}
 }

@@ -122,7 +122,9 @@ static void answer_node(struct core *c, struct http_request *r, unsigned status,
 void members_http_request(struct core *c, struct http_request *r)
 {
 	const cJSON *body = http_post_object(r);
+	const struct core_author author = http_author_by_secret(r);
 	struct members_fault fault;
+	CORE_ACT_AS(c, &author);
 
 	if (body != NULL && !members_http_change(c, r, body, answer_node, &fault)) {
 		answer_node(c, r, 400, EINVAL, 0, fault.message);

@@ -127,6 +127,25 @@ static int take_step(struct server *s, const cJSON *root, char *err, size_t err_
 	return write_file(s->o.secret_file, lines, err, err_size) < 0 ? 500 : 200;
 }
 
+/* Use the file as it is now. A repeated request changes nothing, and is not reported. */
+static void use_secret(struct server *s, const struct http_request *r, const char *speak)
+{
+	CLEANUP(freep) char *before = xstrdup(s->secret);
+	const size_t len = strcspn(before, "\n");
+	const struct core_author author = http_author_by_secret(r);
+	CORE_ACT_AS(node_core(s->node), &author);
+
+	server_read_secret(s);
+	if (speak != NULL && strcmp(before, s->secret) != 0) {
+		const bool switches = strlen(speak) != len || memcmp(before, speak, len) != 0;
+
+		core_report_act(node_core(s->node), "secret.rotated", "step",
+			switches                          ? "switch"
+			: strchr(s->secret, '\n') != NULL ? "introduce"
+							  : "retire");
+	}
+}
+
 void server_rotate(struct server *s, struct http_request *r)
 {
 	const cJSON *root = http_post_object(r);
@@ -146,7 +165,7 @@ void server_rotate(struct server *s, struct http_request *r)
 			err);
 		return;
 	}
-	server_read_secret(s);
+	use_secret(s, r, text_of(root, "speak"));
 	answer = cJSON_CreateObject();
 	(void)cJSON_AddBoolToObject(answer, "done", !peers_are_renewing(s->peers));
 	http_answer_json(r, 200, answer);

@@ -60,6 +60,7 @@ nav:
       - docs/reference/daemon.md
       - docs/reference/clients.md
       - docs/reference/tokens.md
+      - docs/reference/authors.md
       - docs/reference/backups.md
       - docs/reference/compatibility.md
       - Proxies: docs/reference/proxies.md

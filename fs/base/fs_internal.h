@@ -23,6 +23,7 @@
 
 #include <uv.h>
 
+#include "include/coordfs/author.h"
 #include "include/coordfs/cache.h"
 #include "include/coordfs/due.h"
 #include "fs/base/pending.h"
@@ -100,6 +101,12 @@ struct fs {
 static inline struct fs *fs_of(fuse_req_t req)
 {
 	return fuse_req_userdata(req);
+}
+
+/* For CORE_ACT_AS(). */
+static inline struct core_author fs_author(fuse_req_t req)
+{
+	return (struct core_author){.has_uid = true, .uid = fuse_req_ctx(req)->uid};
 }
 
 static inline uint64_t ns_of(struct timespec t)

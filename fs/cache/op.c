@@ -72,6 +72,14 @@ static void refuse(struct cached_op *op, enum status st)
 	}
 }
 
+static struct core_author author_of(const struct cached_op *op)
+{
+	const bool has_user =
+		op->req != NULL && !(op->kind == CACHED_WRITE && op->write.of_mapping);
+
+	return has_user ? fs_author(op->req) : (struct core_author){0};
+}
+
 static void on_due(struct due *due)
 {
 	struct cached_op *op = CONTAINER_OF(due, struct cached_op, wait.due);
@@ -148,6 +156,8 @@ void cached_op_answer(void *arg, enum status st, uint64_t file)
 {
 	struct cached_op *op = arg;
 	cached_decided_fn *decided = TAKE(op->decided);
+	const struct core_author author = author_of(op);
+	CORE_ACT_AS(op->fs->o.core, &author);
 
 	st = op_wake(&op->wait.progress, st);
 	unpark(op);
@@ -353,7 +363,9 @@ static bool is_stuck(const struct fs *fs)
 
 void cached_op_start(struct cached_op *op)
 {
+	const struct core_author author = author_of(op);
 	enum status st;
+	CORE_ACT_AS(op->fs->o.core, &author);
 
 	if (op->name.len > CORE_NAME_MAX ||
 		(op->kind == CACHED_RENAME && op->rename.name.len > CORE_NAME_MAX)) {

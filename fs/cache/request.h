@@ -84,7 +84,8 @@ struct cached_read {
 struct cached_write {
 	struct core_name data;
 	off_t off;
-	int flags; /* of the descriptor */
+	int flags;       /* of the descriptor */
+	bool of_mapping; /* the kernel writes a page back, and names no user */
 };
 
 struct cached_sync {

@@ -352,7 +352,7 @@ void cached_write(struct fs *fs, fuse_req_t req, struct inode *inode, const char
 		.file = c->of->file,
 		.inode = c,
 		.h = cached_handle_of(fi),
-		.write = {{data, size}, off, fi->flags}};
+		.write = {{data, size}, off, fi->flags, fi->writepage}};
 
 	op.h->appends = (fi->flags & O_APPEND) != 0; /* fcntl(2) can change that */
 	cached_op_start(&op);

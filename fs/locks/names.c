@@ -325,6 +325,9 @@ void name_remove(
 		op = op_new(fs, req, NAME_DROP, name);
 		op->core_op = core_name_drop(core, name, op_done, op);
 	} else if (uid == 0) {
+		const struct core_author author = fs_author(req);
+		CORE_ACT_AS(core, &author);
+
 		op = op_new(fs, req, NAME_BREAK, name);
 		op->core_op = core_lock_break(core, name, info->token, uid, op_done, op);
 	} else {

@@ -29,6 +29,7 @@ struct queue_change {
 	struct fs *fs;
 	struct queue_change *prev, *next; /* fs->queue_state->changes */
 	fuse_req_t req;
+	struct core_author author;
 	enum change_kind kind;
 	struct core_queue_op *core_op; /* borrowed from the core */
 	struct due linger;             /* set: the change is committed, and `core_op` is gone */
@@ -151,6 +152,15 @@ static void answer_missing(struct queue_change *c)
 	change_free(c);
 }
 
+static void moved(void *arg, enum status st, uint64_t count);
+
+static void ask_move(struct queue_change *c)
+{
+	CORE_ACT_AS(c->fs->o.core, &c->author);
+
+	c->core_op = core_queue_move(c->fs->o.core, &c->move, moved, c);
+}
+
 /* core_queue_fn */
 static void moved(void *arg, enum status st, uint64_t count)
 {
@@ -158,7 +168,7 @@ static void moved(void *arg, enum status st, uint64_t count)
 
 	c->kept = c->kept || (st == ST_OK && count >= CORE_MOVE_KEPT);
 	if (st == ST_OK && c->move.n == 0 && count > 0) {
-		c->core_op = core_queue_move(c->fs->o.core, &c->move, moved, c);
+		ask_move(c);
 		return;
 	}
 	if (st == ST_OK && c->kept) {
@@ -219,6 +229,7 @@ static struct queue_change *change_new(struct fs *fs, fuse_req_t req, enum chang
 	c = xcalloc(1, sizeof(*c));
 	c->fs = fs;
 	c->req = req;
+	c->author = fs_author(req);
 	c->kind = kind;
 	DL_APPEND(fs->queue_state->changes, c);
 	fuse_req_interrupt_func(req, change_interrupted, c);
@@ -259,6 +270,7 @@ static void ask_remove_or_rename(struct queue_change *c, uint64_t queue)
 {
 	const struct core_name to = {.bytes = c->to, .len = c->to_len};
 	struct core *core = c->fs->o.core;
+	CORE_ACT_AS(core, &c->author);
 
 	c->queue = queue;
 	c->core_op = c->kind == CHANGE_REMOVE
@@ -303,6 +315,7 @@ static struct core_queue_op *ask_set_attr(struct queue_change *c)
 {
 	uint64_t queue = c->inode->key.queue;
 	struct core_queue_info info;
+	CORE_ACT_AS(c->fs->o.core, &c->author);
 
 	if (queue == 0 && queue_inode_info(c->fs, c->inode, &info)) {
 		queue = info.queue; /* dead letters that were opened before there were any */
@@ -350,6 +363,8 @@ void queue_change_limit(struct fs *fs, fuse_req_t req, struct queue_inode *q,
 	struct queue_change *c = change_new(fs, req, CHANGE_LIMIT);
 
 	if (c != NULL) {
+		CORE_ACT_AS(fs->o.core, &c->author);
+
 		c->core_op =
 			core_queue_set_attr(fs->o.core, q->key.queue, attr, mask, change_done, c);
 	}
@@ -389,7 +404,7 @@ void queue_change_move(
 	c->move = (struct core_move){
 		.queue = q->key.queue, .requeue = requeue, .ids = &id, .n = id != 0};
 	c->move.up_to = core_queue_last_dead(fs->o.core, q->key.queue);
-	c->core_op = core_queue_move(fs->o.core, &c->move, moved, c);
+	ask_move(c);
 	c->move.ids = NULL;
 }
 

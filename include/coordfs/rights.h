@@ -80,8 +80,9 @@ bool core_may(struct core *c, enum verb verb, enum folder folder, struct core_na
 /* The same by number. A queue or value that is gone has no name that could be refused. */
 bool core_may_queue(struct core *c, enum verb verb, uint64_t queue);
 bool core_may_value(struct core *c, enum verb verb, uint64_t file);
-/* Report that a token of the HTTP API has asked to break a lock, or was refused. */
-void core_report_break(struct core *c, const char *token, struct core_name lock);
+/* Report that the token of CORE_ACT_AS() has asked to break a lock. */
+void core_report_break(struct core *c, struct core_name lock);
+/* Report that a token of the HTTP API was refused. */
 void core_report_denied(struct core *c, const char *token, const struct access *a);
 
 #endif

@@ -114,6 +114,11 @@ const struct core_token *core_token_of_bearer(struct core *c, uint64_t bearer);
 const struct core_token *core_token_find(struct core *c, uint64_t id);
 /* The token that was made after `t`, expired or not. `t` NULL: the oldest. NULL: there is none. */
 const struct core_token *core_token_after(struct core *c, const struct core_token *t);
+/* Call `fn` for each HTTP token of the cluster, expired or not. `with_log`: as if this server had
+ * applied its whole log, of which it applies nothing after a start without a majority. That decodes
+ * all those entries, and some may never be committed. */
+void core_http_tokens_each(struct core *c, bool with_log,
+	void (*fn)(void *arg, const struct core_token *t), void *arg);
 /* A number that changes with the tokens of the cluster. */
 uint64_t core_tokens_version(struct core *c);
 

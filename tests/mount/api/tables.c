@@ -56,6 +56,8 @@ static void add_route(struct json *j, const struct route *route)
 	json_string(j, "method", route->method);
 	json_string(j, "path", route->path);
 	json_string(j, "role", route->role == ROLE_NONE ? "" : role_name(route->role));
+	json_bool(j, "changes", route->class != ROUTE_READ);
+	add_if_set(j, "act", route->act);
 	json_open(j, "fields", '[');
 	while (rule != NULL && rule->name != NULL) {
 		add_field(j, rule++);

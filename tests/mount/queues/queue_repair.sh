@@ -289,6 +289,7 @@ without_a_copy_the_queue_stops_until_the_messages_are_skipped() {
 	flock "$(lock 1 works)" true
 	expect_failure has_read 9000
 	count=$(ctl_on 3 --json queue skip jobs | jq .skipped)
+	wait_until 10 grep "queue.skipped queue=\"jobs\" messages=.* node=3 .* uid=$UID" "$cluster/node3/coordd.log"
 	wait "$reader"
 	expect_equal $((LINES_AT_FIRST / 4 - count)) "$(sort -n -u "$work/got" | wc -l)" "lines"
 	[ "$count" -le 512 ]

@@ -492,8 +492,14 @@ static void pass_change(struct world *w, void *message)
 	if (sent->op != WIRE__MEMBER_CHANGE__OP__ADD_LEARNER) {
 		sent->id = MAX(sent->id, 1);
 	}
+	const struct core_author author = author_from_wire(sent->author);
+	CORE_ACT_AS(node_core(n), &author);
+
+	sent->author->node = n->o.raft.id; /* the node names itself */
+	n->o.host = author.host;
 	node_change_member(
 		n, (enum raft_change)sent->op, sent->id, sent->addr, on_changed, &answer);
+	n->o.host = "";
 	members_tick(n);
 	answer->request = sent->request = n->own->member_serial;
 	assert_arrived(sent, caught()->member_change);
@@ -505,6 +511,7 @@ static void a_change_of_the_members_and_its_answer_arrive_whole(void **state)
 {
 	static const struct field_rule rules[] = {
 		{".addr", .text = "node:7000"},
+		{".author"},
 		{".leader", .is_left_out = true}, /* the node learns that from Raft */
 		{NULL},
 	};

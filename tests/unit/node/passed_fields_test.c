@@ -50,6 +50,7 @@ static void a_message_of_raft_arrives_whole(void **state)
 		{"Entry.kind", 0, RAFT_CONFIG},
 		{".addr", 20, 40},
 		{"Entry.index Entry.term .config .servers"},
+		{"RaftConfig.author", .is_left_out = true}, /* only in the bytes of an entry */
 		{NULL},
 	};
 
@@ -153,19 +154,17 @@ static void a_receipt_and_its_result_arrive_whole(void **state)
 static void pass_value(struct world *w, void *sent)
 {
 	struct cache_value value = {0};
-	Wire__CacheValue got;
-	Wire__ValueAttr attr;
+	struct cache_value_wire got;
 
 	cache_value_set(&value, sent);
-	cache_value_to_wire(&value, &got, &attr);
-	assert_arrived(sent, &got);
+	assert_arrived(sent, cache_value_to_wire(&value, &got));
 	core_data_unref(value.data);
 }
 
 static void a_cached_value_arrives_whole(void **state)
 {
 	static const struct field_rule rules[] = {
-		{".mode", 0, CORE_MODE_MAX}, {".file .revision .attr"}, {NULL}};
+		{".mode", 0, CORE_MODE_MAX}, {".file .revision .attr .author"}, {NULL}};
 
 	for_random_messages(*state, &wire__cache_value__descriptor, rules, pass_value);
 }
