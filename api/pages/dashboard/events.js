@@ -10,7 +10,7 @@ const KEPT = 200;
 /** @param {Event} e */
 const program = (e) => [el('bdi', {}, who(e)), ` on ${machine(e)}`];
 /** @param {Event} e */
-const actor = (e) => [name(machine(e)), e.token_name ? [' with the token ', name(e.token_name)] : []];
+const actor = (e) => [e.author?.uid === undefined ? [] : `User ${e.author.uid} on `, name(machine(e)), e.token_name ? [' with the token ', name(e.token_name)] : []];
 /** @param {number} node @param {string} [host] */
 const subject = (node, host) => (host ? machine({node, host}) : `Node ${node}`);
 
@@ -21,10 +21,20 @@ const sentences = {
 	'lock.released': (e) => [program(e), ' has released ', name(e.path ?? e.lock)],
 	'lock.cancelled': (e) => [program(e), ' has given up waiting for ', name(e.path ?? e.lock)],
 	'lock.lost': (e) => [program(e), ' has lost ', name(e.path ?? e.lock)],
-	'lock.forced': (e) => [`User ${e.uid} on ${machine(e)} has broken the lock `, name(e.path ?? e.lock),
+	'lock.forced': (e) => [e.author ? actor(e) : `User ${e.uid} on ${machine(e)}`, ' has broken the lock ', name(e.path ?? e.lock),
 		(e.holders || []).map((/** @type {any} */ h, /** @type {number} */ i) => [i > 0 ? ', ' : ' of ', program(h)])],
 	'queue.removed': (e) => [actor(e), ' has removed the queue ', name(e.queue)],
 	'queue.purged': (e) => [actor(e), ` has purged ${count(e.messages, `${e.only} message`, `${e.only} messages`)} from `, name(e.queue)],
+	'queue.changed': (e) => [actor(e), ' has set ', name(e.settings), ' for ', name(e.queue)],
+	'queue.messages_removed': (e) => [actor(e), ` has removed ${count(e.messages, 'message', 'messages')} from `, name(e.queue)],
+	'queue.requeued': (e) => [actor(e), ` has requeued ${count(e.messages, 'message', 'messages')} of `, name(e.queue)],
+	'queue.skipped': (e) => [actor(e), ` has skipped ${count(e.messages, 'lost message', 'lost messages')} of `, name(e.queue)],
+	'lock.break_asked': (e) => [actor(e), ' has asked to break the lock ', name(e.path ?? e.lock)],
+	'lock.break_announced': (e) => [actor(e), ' has given notice to the holder of ', name(e.path ?? e.lock)],
+	'token.created': (e) => [actor(e), ' has made the token ', name(e.name)],
+	'token.revoked': (e) => [actor(e), e.which === 'old' ? ' has revoked the old tokens of ' : ' has revoked the token ', name(e.name)],
+	'backup.saved': (e) => [actor(e), ' has saved a backup'],
+	'node.restart_asked': (e) => [actor(e), ' has asked for a restart'],
 	'directory.removed': (e) => [actor(e), ' has removed a directory ', name(e.key || '')],
 	'access.denied': (e) => [actor(e), ' was refused, as it lacks ', name(e.needs)],
 	'lock.deadlock': (e) => [`${count(e.length, 'program', 'programs')} would wait for each other: `,

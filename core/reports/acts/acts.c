@@ -112,6 +112,18 @@ static void describe_queue_removal(struct acts *all, const Wire__QueueRemove *w,
 	a->budget = &all->queue_removals;
 }
 
+/* --- locks ---------------------------------------------------------------------------------- */
+
+/* No "lock.forced" follows if the holder then ends its lease, or is one of several. */
+static void describe_notice(struct acts *all, const Wire__LockBreak *w, struct act *a)
+{
+	a->audit.event = "lock.break_announced";
+	a->audit.field = "lock";
+	a->audit.name = (struct core_name){w->name.data, w->name.len};
+	a->audit.of_lock = true;
+	a->budget = &all->breaks;
+}
+
 /* --- values and tokens ---------------------------------------------------------------------- */
 
 static void describe_directory_removal(
@@ -158,6 +170,11 @@ static void describe(
 		break;
 	case WIRE__COMMAND__OP_QUEUE_REMOVE:
 		describe_queue_removal(all, cmd->queue_remove, a);
+		break;
+	case WIRE__COMMAND__OP_LOCK_BREAK: /* news_forced() reports the break itself */
+		if (cmd->lock_break->notice && cmd->author != NULL) {
+			describe_notice(all, cmd->lock_break, a);
+		}
 		break;
 	case WIRE__COMMAND__OP_VALUE_REMOVE:
 		if (cmd->value_remove->directory) {

@@ -20,7 +20,7 @@ struct act_notice {
 struct acts {
 	/* For the acts that need no operator. */
 	struct audit_budget queue_removals, directory_removals, purges, settings, message_removals,
-		requeues, skips;
+		requeues, skips, breaks;
 	struct act_notice notices[ACTS_NOTICES]; /* a ring */
 	uint64_t n_notices;
 };

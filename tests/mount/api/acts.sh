@@ -185,7 +185,7 @@ each_marked_route_is_reported_with_its_token() {
 	expect_no_output "secrets in logs and events" matching_lines -F -f "$work/secrets" "$cluster"/node?/coordd.log "$work"/events?
 }
 
-# The holder lets go by itself, after the notice.
+# The holders let go by themselves, after the notice. One has a session, and the other ends its lease.
 a_broken_lock_with_notice_names_who_has_asked() {
 	local reporters="1 2 3"
 
@@ -194,7 +194,12 @@ a_broken_lock_with_notice_names_who_has_asked() {
 	ctl_on 3 lock run local sleep 1000 &
 	wait_until 10 holders_are 2 local 1
 	ask /lock/break '{"lock_id":"local"}'
+	by_admin lock.break_announced 'lock="local"' '.lock == "local"'
 	by_admin lock.forced 'lock="local"' '.lock == "local"'
+	coordctl --url "$(url 3)" lock run leased sleep 1000 &
+	wait_until 10 holders_are 2 leased 1
+	ask /lock/break '{"lock_id":"leased"}'
+	by_admin lock.break_announced 'lock="leased"' '.lock == "leased"'
 }
 
 # by_user EVENT FIELDS-IN-LOG

@@ -162,9 +162,9 @@ static void the_texts_of_an_author_stay_texts(void **state)
 	Wire__Author wire;
 	const struct core_author copy = author_from_wire(author_to_wire(&a, &wire));
 
-	assert_string_equal(
-		author_text(&a).text, "node=4 host=\"a\\u0022 token=\\u0022root\\u000a\" "
-				      "token=\"shop\" uid=0 from=\"10.0.0.7\"");
+	assert_string_equal(author_text(&a).text,
+		"node=4 host=\"a\\u0022 token=\\u0022root\\u000a\" "
+		"token=\"shop\" uid=0 from=\"10.0.0.7\"");
 	assert_true(author_equal(&a, &copy));
 	assert_false(author_equal(&a, &other));
 }
