@@ -148,10 +148,12 @@ void compaction_applied(struct node *n, size_t bytes)
 }
 
 /* Would another snapshot set this follower back? While it receives the newest one, it would have to
- * start over; while it reads the log behind that, the log would be cut off. */
+ * start over; while it reads the log behind that, the log would be cut off. A follower with a
+ * full disk waits for a smaller snapshot. */
 static bool is_behind(const struct node *n, const struct raft_peer_report *p, uint64_t trail_before)
 {
-	return p->heard_ms + n->o.ttl_ms >= n->now_ms && (p->snapshot || p->match < trail_before);
+	return p->has_room && p->heard_ms + n->o.ttl_ms >= n->now_ms &&
+	       (p->snapshot || p->match < trail_before);
 }
 
 /* The next snapshot waits for such followers, but not for ever: the log must stay bounded. A
@@ -205,11 +207,20 @@ static bool is_worth_it(const struct node *n)
 	return bytes < SMALL_BYTES || c->bytes_since >= MIN(bytes / 2, room);
 }
 
+/* Is the disk full of a log whose messages are gone, as after a purge? */
+static bool frees_full_disk(const struct node *n)
+{
+	const uint64_t log_bytes = n->own->compaction.bytes_since;
+
+	return n->low_space && log_bytes >= n->o.snapshot_log_bytes / 2 &&
+	       state_store_bytes(n->state) < log_bytes / 2;
+}
+
 static bool is_due(const struct node *n)
 {
 	const struct compaction *c = &n->own->compaction;
 
-	return c->asked || is_faulty(c) ||
+	return c->asked || is_faulty(c) || frees_full_disk(n) ||
 	       (((c->bytes_since >= c->due_bytes && is_worth_it(n)) || helps_backlog(n)) &&
 		       c->bytes_since >= put_off_bytes(n));
 }

@@ -95,6 +95,7 @@ struct peer {
 	bool probing;     /* PROBE: a probe is unanswered */
 	uint64_t probe_ms;
 	uint64_t progress_ms; /* REPLICATE: of the last rise of `match`, or check for a loss */
+	uint64_t awaited_ms;  /* REPLICATE: since when the next acknowledgement is due */
 
 	/* REPLICATE: the unanswered messages, a ring of inflight_max. */
 	struct batch *inflight; /* owned */

@@ -18,6 +18,9 @@
 /* Bytes stand in for messages for so many election timeouts, and no longer: they may be the last
  * ones of a leader that has stepped down. Arbitrary. */
 #define BUSY_TIMEOUTS 4
+/* A follower with a full disk that acknowledges nothing for so many election timeouts has no room
+ * for the entries. Arbitrary. */
+#define NO_ROOM_TIMEOUTS 4
 
 /* --- sending ----------------------------------------------------------------------------- */
 
@@ -79,6 +82,7 @@ static void send_batch(struct raft *r, struct peer *p)
 
 	if (p->n_inflight == 0) {
 		p->progress_ms = r->now_ms;
+		p->awaited_ms = r->now_ms;
 	}
 	p->inflight[slot] = b;
 	p->n_inflight++;
@@ -100,9 +104,18 @@ static void send_window(struct raft *r, struct peer *p)
 	}
 }
 
+/* Only a snapshot lets such a follower drop its log, and it cannot take one of its own before it
+ * has the entries that shrink its state. */
+static bool needs_snapshot_for_room(const struct raft *r, const struct peer *p)
+{
+	return !p->has_room && p->n_inflight > 0 && p->match < r->snapshot_index &&
+	       r->now_ms - p->awaited_ms >= NO_ROOM_TIMEOUTS * (uint64_t)r->o.election_timeout_ms;
+}
+
 static void send_entries(struct raft *r, struct peer *p)
 {
-	if (p->state != PEER_SNAPSHOT && p->next <= r->log.prev_index) {
+	if (p->state != PEER_SNAPSHOT &&
+		(p->next <= r->log.prev_index || needs_snapshot_for_room(r, p))) {
 		raft_peer_start_snapshot(r, p);
 	}
 	switch (p->state) {
@@ -196,8 +209,11 @@ void raft_peer_busy(struct raft *r, uint64_t id, uint64_t now_ms)
 
 static void on_match(struct raft *r, struct peer *p, uint64_t match)
 {
+	const bool can_append = p->has_room || match > p->match;
+
 	if (match > p->match) {
 		p->match = match;
+		p->awaited_ms = r->now_ms;
 		p->progress_ms = r->now_ms;
 		p->next = MAX(p->next, match + 1);
 	}
@@ -210,7 +226,7 @@ static void on_match(struct raft *r, struct peer *p, uint64_t match)
 		p->state = PEER_REPLICATE;
 		p->next = match + 1;
 	}
-	if (p->state == PEER_SNAPSHOT && p->match >= r->log.prev_index) {
+	if (p->state == PEER_SNAPSHOT && p->match >= r->log.prev_index && can_append) {
 		raft_peer_probe(r, p, p->match + 1);
 	}
 }

@@ -102,6 +102,7 @@ size_t raft_peers(const struct raft *r, struct raft_peer_report *ret_rows, size_
 				.match = p->match,
 				.next = p->next,
 				.heard_ms = p->heard_ms,
+				.has_room = p->has_room,
 				.snapshot = p->state == PEER_SNAPSHOT,
 				.snapshot_sent = p->snap_offset};
 			if (p->snap_total != RAFT_NUMBER_MAX) {

@@ -230,6 +230,14 @@ int snap_file_reuse(struct snap_file *f, const struct snap_dir *dir, const char 
 	return f->fd >= 0 ? 0 : file_error(f, "create", -errno, err);
 }
 
+int snap_file_trim(struct snap_file *f, struct snap_err err)
+{
+	if (lseek(f->fd, 0, SEEK_END) > (off_t)f->size && ftruncate(f->fd, (off_t)f->size) < 0) {
+		return file_error(f, "truncate", -errno, err);
+	}
+	return 0;
+}
+
 /* Where the file system does not support sync_file_range(), the final fsync does all the work. */
 static bool flush_unsupported(int error)
 {
@@ -366,8 +374,9 @@ int snap_file_publish(struct snap_file *f, struct snap_id id, struct snap_err er
 	int rc;
 
 	snap_name(id, name);
-	if (lseek(f->fd, 0, SEEK_END) > (off_t)f->size && ftruncate(f->fd, (off_t)f->size) < 0) {
-		return file_error(f, "truncate", -errno, err); /* see snap_file_reuse() */
+	rc = snap_file_trim(f, err);
+	if (rc < 0) {
+		return rc;
 	}
 	if (fsync(f->fd) < 0) {
 		return file_error(f, "fsync", -errno, err);

@@ -95,6 +95,8 @@ int snap_file_create(
 /* The same, but take over the file at the path `from`, and write over its blocks. */
 int snap_file_reuse(struct snap_file *f, const struct snap_dir *dir, const char *name,
 	const char *from, struct snap_err err);
+/* Cut off what a reused file has behind the bytes that were written. */
+int snap_file_trim(struct snap_file *f, struct snap_err err);
 int snap_file_write_header(struct snap_file *f, struct snap_id id, const void *config,
 	size_t config_len, struct snap_err err);
 int snap_file_write_payload(struct snap_file *f, const void *data, size_t len, struct snap_err err);

@@ -126,8 +126,9 @@ void snap_own_run(struct snapshots *s);
 void snap_chunks_run(struct snapshots *s);
 void snap_backlog_run(struct snapshots *s);
 void snap_backlog_remove_next(struct snapshots *s);
-/* In a job: create the file of the node's own snapshot, from the reserve if the disk is full. */
-int snap_reserve_create(struct snap_file *f, const struct snap_dir *dir, struct snap_err err);
+/* In a job: create the file of a snapshot, from the reserve if the disk is full. */
+int snap_reserve_create(
+	struct snap_file *f, const struct snap_dir *dir, const char *name, struct snap_err err);
 /* Close the exports that no job reads. */
 void snap_transfers_end(struct snapshots *s);
 /* Release memory and files. No job may be running. */

@@ -82,7 +82,7 @@ static int own_write(struct snap_own *o, const struct snap_dir *dir, struct snap
 	int rc = 0;
 
 	if (o->file.fd < 0) {
-		rc = snap_reserve_create(&o->file, dir, err);
+		rc = snap_reserve_create(&o->file, dir, SNAP_TMP_OWN, err);
 		if (rc == 0) {
 			o->file.refers = o->refers;
 			rc = snap_file_write_header(&o->file, o->id, o->config, o->config_len, err);

@@ -49,7 +49,8 @@ struct snap_chunk {
 	uint64_t offset;
 	bool last;
 	enum chunk_fate fate;
-	bool damaged; /* the whole file is damaged; job.text says where */
+	bool may_take_reserve; /* no job is resizing it */
+	bool damaged;          /* the whole file is damaged; job.text says where */
 	size_t len;
 	uint8_t data[];
 };
@@ -72,8 +73,11 @@ void snap_chunks_fini(struct snapshots *s)
 /* The last chunk is written: verify the file and give it its final name. */
 static int accept_file(struct snap_chunk *c, const struct snap_dir *dir, struct snap_err err)
 {
-	int rc = snap_file_walk(dir, c->file->fd, c->file->name, c->id, NULL, NULL, err);
+	int rc = snap_file_trim(c->file, err);
 
+	if (rc == 0) {
+		rc = snap_file_walk(dir, c->file->fd, c->file->name, c->id, NULL, NULL, err);
+	}
 	if (rc == -EUCLEAN) {
 		c->damaged = true;
 		snap_file_discard(c->file);
@@ -92,7 +96,9 @@ static void chunk_work(struct snap_job *j)
 	}
 	if (c->fate == CHUNK_FIRST) {
 		snap_file_discard(c->file);
-		j->error = snap_file_create(c->file, &j->s->dir, SNAP_TMP_LEADER, err);
+		j->error = c->may_take_reserve
+				   ? snap_reserve_create(c->file, &j->s->dir, SNAP_TMP_LEADER, err)
+				   : snap_file_create(c->file, &j->s->dir, SNAP_TMP_LEADER, err);
 	}
 	if (j->error == 0) {
 		j->error = snap_file_write_raw(c->file, c->data, c->len, err);
@@ -151,6 +157,7 @@ static void chunk_start(struct snapshots *s, struct snap_chunk *c)
 {
 	if (c->offset == 0) {
 		c->fate = CHUNK_FIRST;
+		c->may_take_reserve = !s->own_busy;
 		s->incoming_from = c->from;
 		s->incoming_id = c->id;
 	} else if (chunk_is_of_transfer(s, c) && c->offset == s->incoming.size) {

@@ -1,5 +1,6 @@
 /*
- * reserve.c - DIR/snap-reserve keeps room on the disk for the node's next snapshot.
+ * reserve.c - DIR/snap-reserve keeps room on the disk for the next snapshot, the node's own or
+ * the leader's.
  *
  * On a full disk the snapshot is written over that file, so that no other program can take the room
  * in between. The reserve is resized only while no snapshot is being written.
@@ -29,11 +30,15 @@ static uint64_t reserved_bytes(const struct snap_dir *dir)
 	return fstatat(dir->fd, RESERVE_PATH, &st, 0) == 0 ? (uint64_t)st.st_size : 0;
 }
 
-int snap_reserve_create(struct snap_file *f, const struct snap_dir *dir, struct snap_err err)
+/* The node's own snapshot and the leader's may both try to take the reserve. */
+int snap_reserve_create(
+	struct snap_file *f, const struct snap_dir *dir, const char *name, struct snap_err err)
 {
-	return free_bytes(dir) < reserved_bytes(dir)
-		       ? snap_file_reuse(f, dir, SNAP_TMP_OWN, RESERVE_PATH, err)
-		       : snap_file_create(f, dir, SNAP_TMP_OWN, err);
+	if (free_bytes(dir) < reserved_bytes(dir) &&
+		snap_file_reuse(f, dir, name, RESERVE_PATH, err) == 0) {
+		return 0;
+	}
+	return snap_file_create(f, dir, name, err);
 }
 
 /* Errors are ignored: the node asks again, and a snapshot that does not fit is reported. */
@@ -68,7 +73,8 @@ static void resize_done(struct snap_job *j)
 
 void snapshots_reserve(struct snapshots *s, uint64_t bytes)
 {
-	if (!s->own_busy && s->owns == NULL && !snap_quiet(s) && bytes + s->reserve_bytes > 0) {
+	if (!s->own_busy && s->owns == NULL && !s->chunk_busy && !snap_quiet(s) &&
+		bytes + s->reserve_bytes > 0) {
 		s->own_busy = true;
 		s->reserve_bytes = bytes;
 		snap_job_start(s, &s->reserve_job, resize_work, resize_done);

@@ -282,7 +282,9 @@ struct wal_writer {
 	uint8_t *buf; /* owned; to be written at buf_at; begins with the synced part of its block */
 	uint64_t buf_at;
 	size_t buf_len;
+	struct wal_job *jobs;    /* taken from wal.queue; the first one is under way */
 	struct wal_job *encoded; /* jobs that are done with the next write */
+	uint64_t room_wait_ms;   /* as in wal_options; 0 if the reserve was whole at the start */
 
 	/* For each segment from `first` to `number`: the largest index that it has ever had. */
 	uint64_t first;

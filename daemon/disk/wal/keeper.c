@@ -227,7 +227,7 @@ static void keeper_exhausted(struct wal *w)
 	k->retry_ns = uv_hrtime() + RETRY_NS;
 	wal_set_low(w, true);
 	uv_mutex_lock(&k->lock);
-	k->exhausted = true;
+	k->exhausted = k->oldest >= k->first; /* else segments were released meanwhile */
 	uv_cond_signal(&k->handed);
 	uv_mutex_unlock(&k->lock);
 }
@@ -319,6 +319,9 @@ static int keeper_restore(struct wal *w, struct wal_error *e)
 
 	if (rc == 0) {
 		rc = wal_dir_sync(&w->dir, e); /* the file may be new */
+	}
+	if (wal_error_is_space(rc) && k->n_spares > 0) { /* the reserve matters more: try again */
+		return wal_file_unlink(&w->dir, WAL_SPARE_NAME(k->spares[--k->n_spares]), e);
 	}
 	if (wal_error_is_space(rc)) {
 		k->retry_ns = uv_hrtime() + RETRY_NS;
@@ -452,6 +455,7 @@ void wal_keeper_release(struct wal *w, uint64_t first)
 
 	uv_mutex_lock(&k->lock);
 	k->first = first;
+	k->exhausted = false; /* one of them can be used again */
 	uv_cond_signal(&k->wake);
 	uv_mutex_unlock(&k->lock);
 }

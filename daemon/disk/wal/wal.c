@@ -625,6 +625,9 @@ int wal_open(uv_loop_t *loop, const struct wal_options *o, const struct wal_even
 		return rc;
 	}
 	note_recovered(w, &r);
+	if (w->keeper.reserve_bytes < w->reserve_bytes) {
+		w->writer.room_wait_ms = o->room_wait_ms;
+	}
 	rc = start_threads(w, loop);
 	if (rc < 0) {
 		(void)snprintf(err, err_size,

@@ -17,7 +17,9 @@
  * A helper thread carries out all writes in order: everything that has queued up goes out in one
  * durable write (up to `batch_bytes`), then the callbacks run on the loop. Nothing is retried: the
  * first error of a write or sync is reported by wal_events.failed. Nothing becomes durable after
- * it, and the process must end.
+ * it, and the process must end. There is one exception to the order: while an append waits for
+ * room, votes overtake it, and the segments are recycled that a later compaction or reset would
+ * free.
  *
  * wal_open() cuts off a torn tail, that is, damage after the last record that a durable write can
  * have covered, and fills it with zeros. It refuses any other damage with -EUCLEAN, and `err` names
@@ -57,7 +59,9 @@ struct wal_options {
 	size_t reserve_bytes; /* default (0): two segments */
 	size_t batch_bytes;   /* limit of one write; default (0): 4 MiB */
 	uint64_t covered;     /* recover entries up to here without data: a snapshot has it */
-	bool create;          /* make an empty log in a new directory; false: it must exist */
+	/* A log that is opened with its reserve in use waits so long for room before it fails. */
+	uint64_t room_wait_ms;
+	bool create; /* make an empty log in a new directory; false: it must exist */
 	struct tracer trace;
 	struct took *took; /* borrowed; counts how long each write takes; NULL: not measured */
 };

@@ -19,6 +19,8 @@
 #include <string.h>
 #include <utlist.h>
 
+#define ROOM_POLL_MS 20u /* well below an election timeout */
+
 static uint64_t writer_offset(const struct wal_writer *wr)
 {
 	return wr->buf_at + wr->buf_len;
@@ -130,6 +132,91 @@ static void writer_drop_before(struct wal *w, uint64_t first)
 	wal_keeper_release(w, first);
 }
 
+/* Release the segments that have only entries below `index`. max_index includes truncated entries,
+ * so a truncation record is never kept without the entries that it cuts off. */
+static void writer_drop_below(struct wal *w, uint64_t index)
+{
+	const struct wal_writer *wr = &w->writer;
+	size_t n = 0;
+
+	while (n + 1 < wr->n_live && wr->max_index[n] < index) {
+		n++;
+	}
+	writer_drop_before(w, wr->first + n);
+}
+
+static int write_vote(struct wal *w, uint64_t term, uint64_t vote, struct wal_error *e)
+{
+	uint64_t v[WAL_TWIN_VALUES] = {0};
+	int rc = writer_flush(w, e);
+
+	v[WAL_VOTE_TERM] = term;
+	v[WAL_VOTE_VOTE] = vote;
+	return rc < 0 ? rc : wal_twin_write(&w->writer.vote, WAL_TWIN_VOTE, v, e);
+}
+
+/* Write a vote ahead of the entries before it. These are not acknowledged yet, so a crash in
+ * between is like a loss of the messages that have brought them. */
+static int writer_vote_ahead(struct wal *w, struct wal_job *vote, struct wal_error *e)
+{
+	int rc = write_vote(w, vote->a, vote->b, e);
+
+	if (rc == 0) {
+		DL_DELETE(w->writer.jobs, vote);
+		DL_APPEND(w->writer.encoded, vote);
+		writer_done(w, &w->writer.encoded);
+	}
+	return rc;
+}
+
+/* Do the part of the waiting jobs that needs no room. A compaction or a reset is queued only when
+ * its snapshot is durable, and a follower gets that snapshot only while it can save new terms.
+ * ret_closes: the log is to be closed. */
+static int writer_work_ahead(struct wal *w, bool *ret_closes, struct wal_error *e)
+{
+	struct wal_job *job, *next;
+	int rc = 0;
+
+	uv_mutex_lock(&w->lock);
+	DL_CONCAT(w->writer.jobs, w->queue);
+	w->queue = NULL;
+	uv_mutex_unlock(&w->lock);
+	for (job = w->writer.jobs; job != NULL && rc == 0; job = next) {
+		next = job->next;
+		if (job->kind == WAL_JOB_COMPACT) {
+			writer_drop_below(w, job->a);
+		} else if (job->kind == WAL_JOB_RESET) {
+			writer_drop_below(w, job->a + 1);
+		} else if (job->kind == WAL_JOB_VOTE) {
+			rc = writer_vote_ahead(w, job, e);
+		} else if (job->kind == WAL_JOB_CLOSE) {
+			*ret_closes = true;
+		}
+	}
+	return rc;
+}
+
+/* Get the next segment. On a full disk, that may be one that a snapshot has made needless. */
+static int writer_next_segment(struct wal *w, struct wal_ready *ret_ready, struct wal_error *e)
+{
+	const uint64_t until_ns = uv_hrtime() + w->writer.room_wait_ms * 1000000;
+	int rc = wal_keeper_take(w, ret_ready, e);
+	bool closes = false;
+
+	while (rc == -ENOSPC) {
+		rc = writer_work_ahead(w, &closes, e);
+		if (rc < 0) {
+			return rc;
+		}
+		rc = wal_keeper_take(w, ret_ready, e);
+		if (rc != -ENOSPC || closes || uv_hrtime() >= until_ns) {
+			return rc;
+		}
+		uv_sleep(ROOM_POLL_MS);
+	}
+	return rc;
+}
+
 /* Change to the next segment. Its header is written together with the first records. */
 static int writer_turn_over(struct wal *w, const struct wal_job *reset, struct wal_error *e)
 {
@@ -139,7 +226,7 @@ static int writer_turn_over(struct wal *w, const struct wal_job *reset, struct w
 	int rc = writer_flush(w, e);
 
 	if (rc == 0) {
-		rc = wal_keeper_take(w, &ready, e);
+		rc = writer_next_segment(w, &ready, e);
 	}
 	if (rc < 0) {
 		return rc;
@@ -233,16 +320,6 @@ static int run_truncate(struct wal *w, const struct wal_job *job, struct wal_err
 	return writer_record(w, &r, NULL, e);
 }
 
-static int write_vote(struct wal *w, uint64_t term, uint64_t vote, struct wal_error *e)
-{
-	uint64_t v[WAL_TWIN_VALUES] = {0};
-	int rc = writer_flush(w, e);
-
-	v[WAL_VOTE_TERM] = term;
-	v[WAL_VOTE_VOTE] = vote;
-	return rc < 0 ? rc : wal_twin_write(&w->writer.vote, WAL_TWIN_VOTE, v, e);
-}
-
 /* Save the term before the log: if the log's term is later than the vote's, read_vote() reports a
  * lost vote. A snapshot of a later term shows that no vote of that term was durable, so none was
  * given. */
@@ -263,22 +340,14 @@ static int run_reset(struct wal *w, const struct wal_job *job, struct wal_error 
 	return rc;
 }
 
-/* max_index includes truncated entries, so a truncation record is never kept without the entries
- * that it cuts off. */
 static int run_compact(struct wal *w, const struct wal_job *job, struct wal_error *e)
 {
-	struct wal_writer *wr = &w->writer;
-	size_t n = 0;
 	int rc = writer_flush(w, e);
 
-	if (rc < 0) {
-		return rc;
+	if (rc == 0) {
+		writer_drop_below(w, job->a);
 	}
-	while (n + 1 < wr->n_live && wr->max_index[n] < job->a) {
-		n++;
-	}
-	writer_drop_before(w, wr->first + n);
-	return 0;
+	return rc;
 }
 
 static int writer_run(struct wal *w, const struct wal_job *job, struct wal_error *e)
@@ -319,13 +388,14 @@ static struct wal_job *writer_take(struct wal *w)
 /* Carry out all queued jobs. Returns whether the log is to be closed. */
 static bool writer_batch(struct wal *w)
 {
-	struct wal_job *jobs = writer_take(w);
-	struct wal_job *job, *tmp;
+	struct wal_job *job;
 	struct wal_error e;
 	bool last = false;
-	int rc = wal_failed(w) ? -EIO : 0;
+	int rc;
 
-	DL_FOREACH_SAFE (jobs, job, tmp) {
+	w->writer.jobs = writer_take(w);
+	rc = wal_failed(w) ? -EIO : 0;
+	while ((job = w->writer.jobs) != NULL) {
 		last = last || job->kind == WAL_JOB_CLOSE;
 		if (rc == 0) {
 			rc = writer_run(w, job, &e);
@@ -333,7 +403,7 @@ static bool writer_batch(struct wal *w)
 				wal_fail(w, &e);
 			}
 		}
-		DL_DELETE(jobs, job);
+		DL_DELETE(w->writer.jobs, job);
 		DL_APPEND(w->writer.encoded, job);
 		if (rc == 0 && !has_unwritten(&w->writer)) {
 			writer_done(

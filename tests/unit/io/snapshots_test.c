@@ -3,6 +3,10 @@
  */
 #include "tests/unit/io/snapshots_fixture.h"
 
+#include <sys/statvfs.h>
+
+#include "daemon/disk/snapshots/file.h"
+
 /* --- own snapshots -------------------------------------------------------------------------- */
 
 static void a_new_directory_has_no_snapshot(void **state)
@@ -296,6 +300,24 @@ static void an_own_snapshot_overtaken_by_a_received_one_is_removed(void **state)
 	assert_loads(&f->theirs, 1000, 60);
 }
 
+/* The reserve is a sparse file here, of twice the room on the disk. */
+static void a_received_snapshot_takes_the_reserve_on_a_full_disk(void **state)
+{
+	struct fixture *f = *state;
+	struct statvfs st;
+
+	assert_int_equal(statvfs(f->theirs.dir, &st), 0);
+	write_file(&f->theirs, "../" SNAP_RESERVE, "old", 3);
+	assert_int_equal(truncate(path_of(&f->theirs, "../" SNAP_RESERVE),
+				 (off_t)(2 * st.f_bavail * st.f_frsize)),
+		0);
+	take_snapshot(&f->ours, 60, 1000);
+	transfer(&f->ours, &f->theirs, 60, 0, 500);
+	assert_true(f->theirs.installed);
+	assert_false(exists(&f->theirs, "../" SNAP_RESERVE));
+	assert_loads(&f->theirs, 1000, 60);
+}
+
 static void only_so_many_chunks_may_wait(void **state)
 {
 	struct fixture *f = *state;
@@ -412,6 +434,7 @@ int main(void)
 		SNAP_TEST(a_file_that_arrives_damaged_is_asked_for_again),
 		SNAP_TEST(a_received_snapshot_older_than_the_newest_is_ignored),
 		SNAP_TEST(an_own_snapshot_overtaken_by_a_received_one_is_removed),
+		SNAP_TEST(a_received_snapshot_takes_the_reserve_on_a_full_disk),
 		SNAP_TEST(only_so_many_chunks_may_wait),
 		SNAP_TEST(only_so_many_reads_may_wait),
 		SNAP_TEST(reading_what_was_replaced_is_stale),

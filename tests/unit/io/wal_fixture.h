@@ -34,6 +34,7 @@ struct log {
 	size_t reserve_bytes;
 	size_t batch_bytes;
 	uint64_t covered;
+	uint64_t room_wait_ms;
 	struct wal *w; /* NULL: closed */
 	struct wal_recovered r;
 	char err[512];
@@ -138,6 +139,7 @@ static inline int log_try_open(struct log *l, bool create)
 		.reserve_bytes = l->reserve_bytes,
 		.batch_bytes = l->batch_bytes,
 		.covered = l->covered,
+		.room_wait_ms = l->room_wait_ms,
 		.create = create,
 	};
 	struct wal_events events = {

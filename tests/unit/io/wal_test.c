@@ -579,6 +579,81 @@ static void a_full_disk_is_seen_before_it_hurts(void **state)
 	(void)umount2(l->dir, MNT_DETACH);
 }
 
+/* The log fills the disk, and fails. Then it is opened again, and an entry finds no room. */
+static void reopen_on_a_full_disk(struct log *l, uint64_t room_wait_ms)
+{
+	need(mount_small(l->dir, 1024), "the right to mount a tmpfs");
+	l->room_wait_ms = 600000; /* not for a log that has begun with room */
+	log_open(l, true);
+	save_vote(l, 1, 1);
+	while (!l->failed) {
+		append(l, 1, 1, 5000);
+		wait_durable(l);
+	}
+	log_close(l);
+	l->room_wait_ms = room_wait_ms;
+	log_open(l, false);
+	l->last = l->durable;
+	append(l, 1, 1, 5000);
+	wal_go(l->w);
+}
+
+static void close_and_unmount(struct log *l)
+{
+	log_close(l);
+	(void)umount2(l->dir, MNT_DETACH);
+}
+
+static void a_reset_makes_room_on_a_disk_that_the_log_has_filled(void **state)
+{
+	struct log *l = *state;
+
+	reopen_on_a_full_disk(l, 600000);
+	save_vote(l, 2, 3);
+	assert_int_equal(l->vote_term, 2);
+	assert_int_equal(l->durable, l->last - 1);
+	reset_log(l, l->last + 100, 2);
+	append_durably(l, 20, 2, 5000);
+	assert_int_equal(l->failed, 0);
+	reopen(l);
+	assert_int_equal(l->r.vote, 3);
+	close_and_unmount(l);
+}
+
+static void a_compaction_makes_room_for_the_entries_before_it(void **state)
+{
+	struct log *l = *state;
+
+	reopen_on_a_full_disk(l, 600000);
+	wal_compact(l->w, l->last - 20);
+	wait_durable(l);
+	assert_int_equal(l->failed, 0);
+	log_close(l);
+	log_open(l, false);
+	assert_in_range(l->r.prev_index, 1, l->last - 21);
+	assert_int_equal(l->durable, l->last);
+	close_and_unmount(l);
+}
+
+static void the_wait_for_room_ends_in_time(void **state)
+{
+	struct log *l = *state;
+
+	reopen_on_a_full_disk(l, 50);
+	wait_durable(l);
+	assert_int_equal(l->failed, ENOSPC);
+	close_and_unmount(l);
+}
+
+static void the_wait_for_room_ends_when_the_log_is_closed(void **state)
+{
+	struct log *l = *state;
+
+	reopen_on_a_full_disk(l, 600000);
+	close_and_unmount(l);
+	assert_int_equal(l->failed, ENOSPC);
+}
+
 static void a_disk_too_small_for_a_log_refuses(void **state)
 {
 	struct log *l = *state;
@@ -618,6 +693,10 @@ int main(void)
 		T(any_history_is_read_back_as_it_was_written),
 		T(after_a_failed_write_nothing_is_durable_any_more),
 		T(a_full_disk_is_seen_before_it_hurts),
+		T(a_reset_makes_room_on_a_disk_that_the_log_has_filled),
+		T(a_compaction_makes_room_for_the_entries_before_it),
+		T(the_wait_for_room_ends_in_time),
+		T(the_wait_for_room_ends_when_the_log_is_closed),
 		T(a_disk_too_small_for_a_log_refuses),
 	};
 

@@ -45,6 +45,38 @@ static void leave_3_behind(struct fixture *f)
 	pass(f, 500);
 }
 
+/* Server 3 writes nothing, and lacks only trailing entries. */
+static void stall_3(struct fixture *f, bool is_full)
+{
+	elect(f, 1);
+	raft_set_readonly(raft_of(f, 3), is_full, f->now);
+	pass(f, 500);
+	hold_disk(f, 3);
+	propose_many(f, 1, 3);
+	take_snapshot(f, 1);
+	pass(f, f->options.election_timeout_ms);
+	assert_null(last_sent(f, 1, 3, RAFT_SNAPSHOT_REQ));
+	pass(f, 5 * (uint64_t)f->options.election_timeout_ms);
+}
+
+static void a_follower_without_room_for_entries_gets_the_snapshot(void **state)
+{
+	struct fixture *f = *state;
+
+	stall_3(f, true);
+	assert_non_null(last_sent(f, 1, 3, RAFT_SNAPSHOT_REQ));
+	release_disk(f, 3);
+	propose_many(f, 1, 3);
+	pass(f, 1000);
+	assert_all_applied(f, raft_last_index(raft_of(f, 1)));
+}
+
+static void a_follower_whose_disk_is_only_slow_gets_no_snapshot(void **state)
+{
+	stall_3(*state, false);
+	assert_null(last_sent(*state, 1, 3, RAFT_SNAPSHOT_REQ));
+}
+
 static void a_snapshot_lets_go_of_older_entries_but_the_trailing(void **state)
 {
 	struct fixture *f = *state;
@@ -395,6 +427,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		T(a_snapshot_lets_go_of_older_entries_but_the_trailing),
+		T(a_follower_without_room_for_entries_gets_the_snapshot),
+		T(a_follower_whose_disk_is_only_slow_gets_no_snapshot),
 		T(the_trailing_entries_have_a_limit_of_bytes),
 		T(who_is_too_far_behind_gets_a_snapshot),
 		T(who_is_a_little_behind_gets_entries),
