@@ -51,6 +51,7 @@ ctl_sources = files(
   'http/cluster_time.c',
   'http/endpoints.c',
   'http/find.c',
+  'http/lists.c',
   'http/one_node.c',
   'http/pages.c',
   'http/retry.c',

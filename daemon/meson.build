@@ -42,6 +42,7 @@ io_sources = files(
   'net/channel/session.c',
   'net/clients/clients.c',
   'net/clients/dial.c',
+  'net/clients/fallback.c',
   'net/clients/servers.c',
   'net/clients/uplink.c',
   'net/peers/ask.c',

@@ -10,6 +10,7 @@
  * The frames are for reports only. They are not in the log, which a full disk or a lost majority
  * would stop.
  */
+#include "include/coordfs/problem_table.h"
 #include "core/base/settings.h"
 #include "core/clients/clients.h"
 #include "core/node/internal.h"
@@ -24,26 +25,17 @@
 #define REPEAT_MS UINT64_C(3000)
 #define FORGET_MS (3 * REPEAT_MS + CHECK_MS)
 
-void health_tick(struct node *n)
+/* Send the conditions if they have changed, or if a repetition is due. */
+static void send_if_due(struct node *n)
 {
 	struct health *h = &n->own->health;
 	Wire__Condition conditions[PROBLEMS_], *list[PROBLEMS_];
 	Wire__Progress *behind[RAFT_SERVERS_MAX];
 	Wire__Health w = WIRE__HEALTH__INIT;
 	uint64_t unreached[RAFT_SERVERS_MAX], forwarded[RAFT_SERVERS_MAX];
-	uint64_t undialable[RAFT_SERVERS_MAX];
+	uint64_t undialable[RAFT_SERVERS_MAX], without_room[RAFT_SERVERS_MAX];
 	bool due, names_members;
 
-	if (n->now_ms < h->checked_ms + CHECK_MS) {
-		return;
-	}
-	h->checked_ms = n->now_ms;
-	conditions_refresh(n);
-	store_hear_unreplicated(n, conditions_any_member_has(n, PROBLEM_STORE_UNREPLICATED));
-	settings_compare(n);
-	hangs_check(n);
-	progress_measure(n);
-	token_uses_tick(n);
 	w.node = n->o.raft.id;
 	w.conditions = list;
 	w.n_conditions = conditions_to_wire(n, conditions);
@@ -55,7 +47,10 @@ void health_tick(struct node *n)
 	w.n_forwarded = reach_to_wire(n, LINK_FAULT_FORWARDED, forwarded);
 	w.undialable = undialable;
 	w.n_undialable = reach_to_wire(n, LINK_FAULT_UNDIALABLE, undialable);
-	names_members = w.n_behind + w.n_unreached + w.n_forwarded + w.n_undialable > 0;
+	w.without_room = without_room;
+	w.n_without_room = reach_to_wire(n, LINK_FAULT_NO_ROOM, without_room);
+	names_members =
+		w.n_behind + w.n_unreached + w.n_forwarded + w.n_undialable + w.n_without_room > 0;
 	due = conditions_take_change(n) || names_members || h->named_members;
 	if (!due && (w.n_conditions == 0 || n->now_ms < h->sent_ms + REPEAT_MS)) {
 		return;
@@ -73,6 +68,44 @@ void health_tick(struct node *n)
 	}
 }
 
+void health_tick(struct node *n)
+{
+	struct health *h = &n->own->health;
+
+	if (n->now_ms < h->checked_ms + CHECK_MS) {
+		return;
+	}
+	h->checked_ms = n->now_ms;
+	conditions_refresh(n);
+	store_hear_unreplicated(n, conditions_any_member_has(n, PROBLEM_STORE_UNREPLICATED));
+	settings_compare(n);
+	hangs_check(n);
+	progress_measure(n);
+	token_uses_tick(n);
+	send_if_due(n);
+}
+
+/* The receivers count the disk as full at once, although the session lasts for a while. */
+void node_ends_without_room(struct node *n)
+{
+	Wire__Condition full = WIRE__CONDITION__INIT;
+	Wire__Health w = WIRE__HEALTH__INIT;
+
+	full.name = (char *)(uintptr_t)problem_row(PROBLEM_DISK_FULL)->name; /* only packed */
+	w.node = n->o.raft.id;
+	w.conditions = (Wire__Condition *[]){&full};
+	w.n_conditions = 1;
+	w.ends_without_room = true;
+	node_send_to_members(n, WIRE_FRAME(HEALTH, health, &w));
+}
+
+bool node_member_is_live(const struct node *n, uint64_t member)
+{
+	const struct raft_server *s = raft_config_find(node_members(n), member);
+
+	return s != NULL && reach_state(n, s) == MEMBER_LIVE;
+}
+
 void health_frame(struct node *n, uint64_t from, Wire__Health *w)
 {
 	if (!n->o.client && w->node == 0) { /* from a client of this server */
@@ -86,9 +119,15 @@ void health_frame(struct node *n, uint64_t from, Wire__Health *w)
 	reach_from_wire(n, w);
 }
 
-/* The peer may be a new process, which has no conditions and knows none of this machine. */
+/* The peer may be a new process, which has no conditions and knows none of this machine. It must
+ * not count on a full disk until the next check. */
 void health_peer_up(struct node *n, uint64_t peer)
 {
 	conditions_forget(n, peer);
+	reach_peer_up(n, peer);
 	n->own->health.sent_ms = 0;
+	if (n->low_space) {
+		conditions_refresh(n);
+		send_if_due(n);
+	}
 }

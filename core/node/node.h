@@ -62,6 +62,10 @@ void node_log_durable(struct node *n, uint64_t gen, uint64_t index);
 void node_vote_durable(struct node *n, uint64_t term, uint64_t vote);
 void node_log_reset(struct node *n, uint64_t index);
 void node_low_space(struct node *n, bool low);
+/* The log has failed for lack of room, and the process is about to end: tell the other members. */
+void node_ends_without_room(struct node *n);
+/* Has the member a session, has it caught up, and is it reached? */
+bool node_member_is_live(const struct node *n, uint64_t member);
 /* For reports: the room on the disk of the data directory. */
 void node_disk_space(struct node *n, uint64_t free_bytes, uint64_t bytes);
 /* For the metrics: what the process has allocated, and what is resident. */

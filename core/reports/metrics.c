@@ -25,6 +25,7 @@
 #include "core/reports/past.h"
 #include "core/reports/problems.h"
 #include "core/reports/reach.h"
+#include "core/reports/tolerance/readiness.h"
 #include "core/reports/took.h"
 #include "core/reports/waiters.h"
 #include "core/store/store.h"
@@ -376,6 +377,11 @@ static void put_reachable(struct scrape *s)
 	}
 }
 
+static void put_tolerance(struct scrape *s)
+{
+	wire_buf_print(sample(s), " %u\n", readiness_tolerance(s->node));
+}
+
 static void put_waits(struct scrape *s)
 {
 	const struct waits w = hangs_measure(s->node);
@@ -530,6 +536,8 @@ static const struct metric metrics[] = {
 	{{"member_live", "node", "gauge", "1: the member has a session."}, .put = put_live},
 	{{"member_reachable", "node", "gauge", "1: this node reaches the member."},
 		.put = put_reachable},
+	{{"failure_tolerance", "", "gauge", "Servers that may fail now, whichever they are."},
+		.put = put_tolerance},
 	{{"clients", "", "gauge", "Client mounts that have a session."}, FIGURE(clients)},
 	{{"heap_bytes", "", "gauge", "Memory that coordd has allocated and not freed."},
 		FIGURE(heap)},

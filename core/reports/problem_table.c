@@ -66,6 +66,13 @@ static const struct problem_row rows[PROBLEMS_] = {
 			 "open another one. Clients may not reach that voter either, and two such "
 			 "voters cannot reach each other",
 		.see = "reference/repairs.md#a-node-is-not-reached"},
+	[PROBLEM_SINGLE_SERVER] = {"single_server", "cluster", "node", PROBLEM_WARNING,
+		SEEN_BY_MACHINE, "CoordfsSingleServer", "5m",
+		"the client reaches only one server, and would lose the tree with it",
+		"let that client resolve the names of all servers, and open their ports to it",
+		.cause = "a client has failed three times in a row to connect to any other live "
+			 "server than its own",
+		.see = "reference/clients.md#a-client-must-reach-several-servers"},
 	[PROBLEM_CATCHING_UP] = {"catching_up", "node", "node", PROBLEM_WARNING, SEEN_BY_ALL,
 		"CoordfsNodeBehind", "5m", "is catching up",
 		"wait. If there is no progress, check its disk and its link to the leader",

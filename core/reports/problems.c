@@ -192,7 +192,13 @@ static void find_member(const struct problems *p, const struct raft_server *s)
 	if (progress != NULL) {
 		add_progress(p, progress);
 	}
-	if (trouble.reason != NULL) {
+	if ((dead || trouble.reason != NULL) && reach_witness(n, s->id, LINK_FAULT_NO_ROOM) != 0) {
+		found.what = dead ? PROBLEM_MEMBER_DEAD : PROBLEM_MEMBER_UNREACHABLE;
+		found.advice =
+			"make room on that disk, but delete nothing below --dir. If a long "
+			"queue has filled it, empty or purge the queue. Then start coordd there";
+		add(p, found, "coordd has ended for lack of room on its disk");
+	} else if (trouble.reason != NULL) {
 		found.what = dead ? PROBLEM_MEMBER_DEAD : PROBLEM_MEMBER_UNREACHABLE;
 		found.advice = trouble.advice;
 		add(p, found, "%s", trouble.reason);

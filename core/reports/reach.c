@@ -5,6 +5,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <utlist.h>
 
 #include "include/coordfs/problem_table.h"
 #include "core/reports/progress.h"
@@ -22,15 +23,18 @@ struct away {
 	bool away;
 	bool warned;
 	bool undialable;
+	bool no_room;          /* its last process has said so when it ended */
 	uint64_t since_ms;     /* when it was reached last */
 	uint64_t forwarded_ms; /* since when its channel is forwarded; 0: it is not */
 };
 
-/* The latest report of a faulty link to a member. */
+/* The last report of a member that has faulty links. */
 struct told {
-	uint64_t member;
 	uint64_t by;
 	uint64_t until_ms;
+	size_t n[LINK_FAULTS_];
+	uint64_t members[LINK_FAULTS_][RAFT_SERVERS_MAX];
+	struct told *next; /* reach->told */
 };
 
 struct reach {
@@ -39,8 +43,8 @@ struct reach {
 	struct away members[RAFT_SERVERS_MAX];
 	uint64_t others[RAFT_SERVERS_MAX]; /* nodes with another list of nodes */
 	size_t n_others;
-	bool removed;                                     /* reach_told_removed() */
-	struct told told[LINK_FAULTS_][RAFT_SERVERS_MAX]; /* in the order of the configuration */
+	bool removed;      /* reach_told_removed() */
+	struct told *told; /* owned */
 };
 
 static const struct {
@@ -261,8 +265,9 @@ static struct away look(const struct node *n, const struct raft_server *s, struc
 				"id=%" PRIu64 " addr=%s after_ms=%" PRIu64, s->id, s->addr,
 				n->now_ms - before.since_ms);
 		}
-		now = (struct away){
-			.id = s->id, .undialable = s->voter && fault == PEER_UNDIALABLE};
+		now = (struct away){.id = s->id,
+			.undialable = s->voter && fault == PEER_UNDIALABLE,
+			.no_room = before.no_room};
 		if (fault == PEER_FORWARDED) {
 			now.forwarded_ms =
 				before.forwarded_ms != 0 ? before.forwarded_ms : n->now_ms;
@@ -312,10 +317,13 @@ static bool has_fault(const struct node *n, struct away link, enum link_fault fa
 	if (fault == LINK_FAULT_UNDIALABLE) {
 		return link.undialable;
 	}
+	if (fault == LINK_FAULT_NO_ROOM) {
+		return link.no_room;
+	}
 	return link.forwarded_ms != 0 && n->now_ms >= link.forwarded_ms + REACH_WARN_MS;
 }
 
-/* All machines know of a member without a session anyway. */
+/* All machines know of a member without a session anyway, but not why it has ended. */
 size_t reach_to_wire(
 	const struct node *n, enum link_fault fault, uint64_t ret_ids[RAFT_SERVERS_MAX])
 {
@@ -324,55 +332,114 @@ size_t reach_to_wire(
 
 	for (const struct away *link = r->members; link < r->members + r->n; link++) {
 		if (has_fault(n, *link, fault) &&
-			state_session_of_node(n->state, link->id) != NULL) {
+			(fault == LINK_FAULT_NO_ROOM ||
+				state_session_of_node(n->state, link->id) != NULL)) {
 			ret_ids[count++] = link->id;
 		}
 	}
 	return count;
 }
 
-static void take_told(
-	struct node *n, uint64_t by, enum link_fault fault, const uint64_t *ids, size_t count)
+static void set_no_room(struct reach *r, uint64_t member, bool no_room)
 {
-	const struct raft_config *members = node_members(n);
-	struct told *told = n->reach->told[fault];
-
-	for (size_t i = 0; i < RAFT_SERVERS_MAX; i++) {
-		if (told[i].by == by) {
-			told[i] = (struct told){0};
+	for (struct away *link = r->members; link < r->members + r->n; link++) {
+		if (link->id == member) {
+			link->no_room = no_room;
 		}
 	}
-	for (size_t i = 0; i < count; i++) {
-		const struct raft_server *s = raft_config_find(members, ids[i]);
+}
 
-		if (s != NULL) {
-			told[s - members->servers] = (struct told){s->id, by, n->now_ms + TOLD_MS};
+void reach_peer_up(struct node *n, uint64_t member)
+{
+	set_no_room(n->reach, member, false);
+}
+
+static void take_told(struct told *t, enum link_fault fault, const uint64_t *ids, size_t count)
+{
+	for (size_t i = 0; i < MIN(count, RAFT_SERVERS_MAX); i++) {
+		t->members[fault][t->n[fault]++] = ids[i];
+	}
+}
+
+static bool names(
+	const struct node *n, const struct told *t, enum link_fault fault, uint64_t member)
+{
+	for (size_t i = 0; i < t->n[fault] && n->now_ms < t->until_ms; i++) {
+		if (t->members[fault][i] == member) {
+			return true;
+		}
+	}
+	return false;
+}
+
+/* Forget the last report of `by`, and all that have expired. */
+static void forget_told(struct node *n, uint64_t by)
+{
+	struct told **at = &n->reach->told;
+
+	while (*at != NULL) {
+		struct told *t = *at;
+
+		if (t->by == by || n->now_ms >= t->until_ms) {
+			*at = t->next;
+			free(t);
+		} else {
+			at = &t->next;
 		}
 	}
 }
 
 void reach_from_wire(struct node *n, const Wire__Health *w)
 {
-	if (raft_config_find(node_members(n), w->node) != NULL) {
-		take_told(n, w->node, LINK_FAULT_DOWN, w->unreached, w->n_unreached);
-		take_told(n, w->node, LINK_FAULT_FORWARDED, w->forwarded, w->n_forwarded);
-		take_told(n, w->node, LINK_FAULT_UNDIALABLE, w->undialable, w->n_undialable);
+	struct told *t;
+
+	if (raft_config_find(node_members(n), w->node) == NULL) {
+		return;
 	}
+	forget_told(n, w->node);
+	if (w->ends_without_room) {
+		set_no_room(n->reach, w->node, true);
+	}
+	if (w->n_unreached + w->n_forwarded + w->n_undialable + w->n_without_room == 0) {
+		return;
+	}
+	t = xcalloc(1, sizeof *t);
+	t->by = w->node;
+	t->until_ms = n->now_ms + TOLD_MS;
+	take_told(t, LINK_FAULT_DOWN, w->unreached, w->n_unreached);
+	take_told(t, LINK_FAULT_FORWARDED, w->forwarded, w->n_forwarded);
+	take_told(t, LINK_FAULT_UNDIALABLE, w->undialable, w->n_undialable);
+	take_told(t, LINK_FAULT_NO_ROOM, w->without_room, w->n_without_room);
+	LL_PREPEND(n->reach->told, t);
 }
 
 uint64_t reach_witness(const struct node *n, uint64_t member, enum link_fault fault)
 {
-	const struct told *told = n->reach->told[fault];
-
 	if (has_fault(n, find(n->reach, member), fault)) {
 		return n->o.raft.id;
 	}
-	for (size_t i = 0; i < RAFT_SERVERS_MAX; i++) {
-		if (told[i].member == member && n->now_ms < told[i].until_ms) {
-			return told[i].by;
+	for (const struct told *t = n->reach->told; t != NULL; t = t->next) {
+		if (names(n, t, fault, member)) {
+			return t->by;
 		}
 	}
 	return 0;
+}
+
+bool reach_is_direct(const struct node *n, uint64_t from, uint64_t to)
+{
+	const struct told *t;
+
+	if (from == to) {
+		return true;
+	}
+	if (from == n->o.raft.id) {
+		return n->env->fault(n->env->ctx, to) != PEER_FORWARDED &&
+		       !has_fault(n, find(n->reach, to), LINK_FAULT_DOWN);
+	}
+	LL_SEARCH_SCALAR(n->reach->told, t, by, from);
+	return t == NULL ||
+	       (!names(n, t, LINK_FAULT_DOWN, to) && !names(n, t, LINK_FAULT_FORWARDED, to));
 }
 
 void reach_init(struct node *n)
@@ -382,5 +449,6 @@ void reach_init(struct node *n)
 
 void reach_fini(struct node *n)
 {
+	LIST_FREE(n->reach->told);
 	free(n->reach);
 }

@@ -31,6 +31,7 @@ enum link_fault {
 	LINK_FAULT_DOWN,
 	LINK_FAULT_FORWARDED,
 	LINK_FAULT_UNDIALABLE,
+	LINK_FAULT_NO_ROOM, /* the member has ended for lack of room on its disk */
 	LINK_FAULTS_
 };
 
@@ -55,6 +56,11 @@ enum member_state reach_state(const struct node *n, const struct raft_server *s)
 
 /* A member, perhaps this one, whose link to `member` has had the fault for a while; 0: none. */
 uint64_t reach_witness(const struct node *n, uint64_t member, enum link_fault fault);
+/* Has the member `from` a direct link to `to`? Of another member, this machine knows only the
+ * faults that have lasted for a while. */
+bool reach_is_direct(const struct node *n, uint64_t from, uint64_t to);
+/* A process of the member has connected to this node. */
+void reach_peer_up(struct node *n, uint64_t member);
 /* List the members to which this node's own link has had the fault for a while. */
 size_t reach_to_wire(
 	const struct node *n, enum link_fault fault, uint64_t ret_ids[RAFT_SERVERS_MAX]);

@@ -18,6 +18,7 @@
 #include "core/reports/problems.h"
 #include "core/reports/progress.h"
 #include "core/reports/reach.h"
+#include "core/reports/tolerance/readiness.h"
 #include "core/store/store.h"
 
 /* Rows of status/clients; the total is reported beside them. */
@@ -182,6 +183,7 @@ static void report_nodes(const struct node *n, cJSON *root)
 
 	add_u64(root, "epoch", state_epoch(n->state));
 	add_u64(root, "clients", state_n_clients(n->state));
+	add_u64(root, "failure_tolerance", readiness_tolerance(n));
 	list = cJSON_AddArrayToObject(root, "nodes");
 	for (size_t i = 0; i < config->n; i++) {
 		const struct raft_server *s = &config->servers[i];

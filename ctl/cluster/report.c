@@ -175,7 +175,8 @@ static void print_hosts(const cJSON *hosts)
 	}
 }
 
-static void print_problems(const cJSON *report)
+/* `has_two_voters` is no problem of the report, so that `status --check` accepts such a cluster. */
+static void print_problems(const cJSON *report, bool has_two_voters)
 {
 	const cJSON *problems = cJSON_GetObjectItemCaseSensitive(report, "problems");
 	const double more = ctl_number(report, "total") - cJSON_GetArraySize(problems);
@@ -205,30 +206,49 @@ static void print_problems(const cJSON *report)
 		well = false;
 	}
 	print_problem_names(problems);
+	if (has_two_voters) {
+		(void)puts("There are only two voters: the loss of either stops the cluster. Add a "
+			   "third.");
+	}
 	if (problems != NULL) {
-		(void)puts(!well                              ? ""
-			   : cJSON_GetArraySize(problems) > 0 ? "All else is well.\n"
-							      : "All is well.\n");
+		(void)puts(!well ? ""
+			   : cJSON_GetArraySize(problems) > 0 || has_two_voters
+				   ? "All else is well.\n"
+				   : "All is well.\n");
 	}
 }
 
-/* This is no problem of the report, so that `status --check` accepts such a cluster. */
-static void warn_of_few_voters(const cJSON *nodes)
+static unsigned count_voters(const cJSON *nodes)
 {
 	const cJSON *node;
-	unsigned members = 0, voters = 0;
+	unsigned voters = 0;
 
 	cJSON_ArrayForEach(node, cJSON_GetObjectItemCaseSensitive(nodes, "nodes"))
 	{
-		members++;
 		voters += ctl_is(node, "voter");
 	}
-	if (voters == 2) {
-		(void)puts("There are only two voters: the loss of either stops the cluster. Add a "
-			   "third.\n");
-	} else if (voters == 1 && members > 1) {
+	return voters;
+}
+
+static void warn_of_one_voter(const cJSON *nodes)
+{
+	if (count_voters(nodes) == 1 &&
+		cJSON_GetArraySize(cJSON_GetObjectItemCaseSensitive(nodes, "nodes")) > 1) {
 		(void)puts("There is only one voter: its loss stops the cluster. See 'coordctl "
 			   "members promote --help'.\n");
+	}
+}
+
+/* Releases up to 0.7.0 do not report the figure. */
+static void print_tolerance(const cJSON *nodes)
+{
+	const double tolerance = ctl_number(nodes, "failure_tolerance");
+
+	if (tolerance > 1) {
+		(void)printf("Any %.0f servers may fail now.\n", tolerance);
+	} else if (cJSON_HasObjectItem(nodes, "failure_tolerance")) {
+		(void)puts(tolerance == 1 ? "Any one server may fail now."
+					  : "No server may fail now.");
 	}
 }
 
@@ -244,9 +264,10 @@ static void print_status(const struct answer *a)
 	const cJSON *raft = a[RAFT].json;
 	const double clients = ctl_number(a[NODES].json, "clients");
 
-	print_problems(a[PROBLEMS].json);
-	warn_of_few_voters(a[NODES].json);
+	print_problems(a[PROBLEMS].json, count_voters(a[NODES].json) == 2);
+	warn_of_one_voter(a[NODES].json);
 	print_nodes(a[NODES].json, raft);
+	print_tolerance(a[NODES].json);
 	if (clients > 0) {
 		(void)printf("%.0f %s: 'coordctl clients [PATTERN]' has the names\n", clients,
 			clients == 1 ? "client" : "clients");
@@ -297,6 +318,7 @@ int ctl_status(const struct ctl *ctl)
 	} else {
 		print_status(a);
 	}
+	client_warn_if_behind(a[RAFT].json);
 	well = ctl_number(a[RAFT].json, "leader") != 0 && ctl_number(a[RAFT].json, "lease_ms") != 0;
 	well = well && !ctl_is(a[PROBLEMS].json, "blocked"); /* releases up to 0.5.0 lack it */
 	well = well && (!ctl->checks || is_well(a[PROBLEMS].json));
@@ -314,13 +336,16 @@ int ctl_members(const struct ctl *ctl)
 	struct answer a[NODES + 1];
 
 	a[RAFT] = client_must(c, paths[RAFT], NULL);
-	a[NODES] = client_report(c, paths[NODES]);
+	client_need_members(a[RAFT].json); /* a server knows them from its start */
+	a[NODES] = client_must(c, paths[NODES], NULL);
 	if (ctl->json) {
 		(void)fputs(a[NODES].text, stdout);
 	} else {
 		one_node_align(c, paths, a, ARRAY_SIZE(a));
 		print_nodes(a[NODES].json, a[RAFT].json);
+		print_tolerance(a[NODES].json);
 	}
+	client_warn_if_behind(a[RAFT].json);
 	answer_fini(&a[RAFT]);
 	answer_fini(&a[NODES]);
 	return CTL_OK;

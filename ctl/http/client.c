@@ -892,17 +892,6 @@ char *answer_bytes(const struct answer *a, const char *field, size_t *ret_len)
 	return text;
 }
 
-struct answer client_report(struct client *c, const char *path)
-{
-	CLEANUP(answer_fini) struct answer a = client_must(c, "/raft/status", NULL);
-
-	if (ctl_is_client(ctl_number(a.json, "id")) && ctl_number(a.json, "applied") == 0) {
-		ctl_fail(CTL_FAILED,
-			"this client has not reached a server yet: 'coordctl status' says why");
-	}
-	return client_must(c, path, NULL);
-}
-
 bool client_is_at_client_mount(struct client *c)
 {
 	CLEANUP(answer_fini) struct answer a = client_must(c, "/raft/status", NULL);

@@ -71,9 +71,13 @@ void client_need_status(const struct client *c, const struct answer *a);
 char *answer_bytes(const struct answer *a, const char *field, size_t *ret_len);
 /* Get a report, or send `body`. Ends the process unless the status is 200. */
 struct answer client_must(struct client *c, const char *path, cJSON *body);
-/* The same for a report that lists something. It also ends if a client would list nothing only
- * because it has no state yet. */
+/* lists.c: the same for a report that lists something from the node's memory. Warns if that may be
+ * old, and ends the process if the node would list nothing only because it has no state yet. */
 struct answer client_report(struct client *c, const char *path);
+/* lists.c: warns on standard error, once, if the node with this /raft/status has not caught up. */
+void client_warn_if_behind(const cJSON *raft);
+/* lists.c: ends the process if that is a client that has not reached a server yet. */
+void client_need_members(const cJSON *raft);
 
 /* Ends the process if the asked daemon is a client mount: for commands that need the secret or the
  * membership of this machine. */

@@ -302,6 +302,7 @@ static void join_as_client(const struct ctl *ctl, const char *servers, const cha
 	keeps_rights = runs_with_other_token(&places, &parsed);
 	machine_make_client(&places, servers, token);
 	machine_start(&places);
+	token_check_all_servers(&places, servers, &parsed);
 	if (keeps_rights) {
 		warn_of_old_rights(&places);
 	}

@@ -1,6 +1,7 @@
 /*
- * token_check.c - finds out whether the servers accept a client token, by greeting one of them.
+ * token_check.c - finds out whether the servers accept a client token, by greeting them.
  */
+#include <inttypes.h>
 #include <microhttpd.h>
 #include <stdio.h>
 
@@ -10,6 +11,8 @@
 #include "daemon/net/clients/greeting.h"
 #include "daemon/server/start.h"
 #include "ctl/ctl.h"
+#include "ctl/http/client.h"
+#include "ctl/table.h"
 #include "daemon/commands/token_check.h"
 
 #define ATTEMPT_MS 10000 /* for each address; arbitrary */
@@ -19,6 +22,7 @@
 
 struct check {
 	bool admitted, refused, over;
+	uint64_t server; /* that has admitted */
 	char fault[RAFT_ADDR_MAX + GREETING_REASON_MAX + 3];
 };
 
@@ -28,6 +32,7 @@ static void on_admitted(
 	struct check *check = ctx;
 
 	check->admitted = check->over = true;
+	check->server = server;
 	channel_close(c);
 }
 
@@ -119,4 +124,78 @@ bool token_check(const struct places *p, const char *servers, const struct clien
 			former, p->client_token);
 	}
 	return check.admitted;
+}
+
+/* --- all servers ----------------------------------------------------------------------- */
+
+struct admitting {
+	uint64_t servers[SERVERS_MAX];
+	size_t n;
+};
+
+static bool has_server(const struct admitting *all, uint64_t server)
+{
+	for (size_t i = 0; i < all->n; i++) {
+		if (all->servers[i] == server) {
+			return true;
+		}
+	}
+	return false;
+}
+
+static void try_address(struct admitting *all, const char *addr, const struct client_token *token)
+{
+	const struct check check = try_token(addr, token);
+
+	if (!check.admitted) {
+		CLEANUP(freep) char *fault = table_text(check.fault, true);
+
+		(void)fprintf(stderr, "coordctl: warning: this client cannot use %s\n", fault);
+	} else if (!has_server(all, check.server) && all->n < ARRAY_SIZE(all->servers)) {
+		all->servers[all->n++] = check.server;
+	}
+}
+
+static bool is_named(const struct servers *named, const char *addr)
+{
+	for (size_t i = 0; i < named->n; i++) {
+		if (strcmp(named->at[i].addr, addr) == 0) {
+			return true;
+		}
+	}
+	return false;
+}
+
+void token_check_all_servers(
+	const struct places *p, const char *servers, const struct client_token *token)
+{
+	CLEANUP(client_freep) struct client *c = client_new(p->socket);
+	CLEANUP(answer_fini)
+	struct answer a = CALL(c, "/nodes", .deadline_ms = call_in(REPORT_MAX_MS));
+	const cJSON *members = cJSON_GetObjectItemCaseSensitive(a.json, "nodes"), *member;
+	struct admitting all = {0};
+	struct servers named;
+
+	servers_init(&named, NULL, servers, 0);
+	for (size_t i = 0; i < named.n; i++) {
+		try_address(&all, named.at[i].addr, token);
+	}
+	cJSON_ArrayForEach(member, members)
+	{
+		const char *addr = ctl_text(member, "addr");
+
+		if (!has_server(&all, (uint64_t)ctl_number(member, "id")) &&
+			!is_named(&named, addr) && servers_valid(addr)) {
+			try_address(&all, addr, token);
+		}
+	}
+	servers_fini(&named);
+	if (all.n == 1 && cJSON_GetArraySize(members) > 1) {
+		(void)fprintf(stderr,
+			"coordctl: warning: this client has reached only node %" PRIu64
+			". Unless its address is that of a load balancer, the client loses the "
+			"tree "
+			"when that server stops. Check the names and the firewalls of the others\n",
+			all.servers[0]);
+	}
 }

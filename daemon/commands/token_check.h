@@ -11,5 +11,9 @@
  * cluster than the client at these places. Returns false if the addresses that the client has had
  * so far lead to no server. */
 bool token_check(const struct places *p, const char *servers, const struct client_token *token);
+/* For a client that runs: greets each of `servers` and each member, and warns on standard error of
+ * those that do not admit this machine. */
+void token_check_all_servers(
+	const struct places *p, const char *servers, const struct client_token *token);
 
 #endif

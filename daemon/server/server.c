@@ -263,6 +263,17 @@ static void report_settings(struct server *s)
 		s->o.node.quota_follows_disk ? UINT64_MAX : s->o.node.store_quota);
 }
 
+static void report_fallback(struct server *s)
+{
+	const char *fault = s->uplink != NULL ? uplink_fallback_fault(s->uplink) : NULL;
+
+	if (fault != NULL) {
+		core_problem_set(node_core(s->node), PROBLEM_SINGLE_SERVER, fault);
+	} else {
+		core_problem_clear(node_core(s->node), PROBLEM_SINGLE_SERVER);
+	}
+}
+
 /* Report the problems of which only daemon/ knows. */
 static void check_machine(struct server *s)
 {
@@ -299,6 +310,7 @@ static void check_machine(struct server *s)
 	}
 	report_secret(s);
 	report_settings(s);
+	report_fallback(s);
 	if (!resources_allow_descriptor()) {
 		core_problem_occurred(c, PROBLEM_NO_DESCRIPTORS, NULL);
 	}

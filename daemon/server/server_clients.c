@@ -124,6 +124,11 @@ static bool on_can_wait(void *ctx)
 	return node_can_wait_for_server(((struct server *)ctx)->node);
 }
 
+static bool on_is_live(void *ctx, uint64_t member)
+{
+	return node_member_is_live(((struct server *)ctx)->node, member);
+}
+
 static void on_refused(void *ctx, const char *text)
 {
 	const struct server *s = ctx;
@@ -226,6 +231,7 @@ int server_open_uplink(struct server *s, char *err, size_t err_size)
 		.down = on_server_down,
 		.may_move = on_may_move,
 		.can_wait = on_can_wait,
+		.is_live = on_is_live,
 		.refused = on_refused,
 		.revoked = on_revoked};
 	struct uplink_options o = {.dir = s->o.dir,

@@ -11,8 +11,12 @@
 #include "common/format.h"
 #include "include/coordfs/clock.h"
 #include "daemon/disk/snapshots/snapshots.h"
+#include "daemon/net/peers/peers.h"
 #include "daemon/server/start.h"
 #include "daemon/disk/wal/wal.h"
+
+/* Time to receive a snapshot, at the second or third attempt. Arbitrary. */
+#define ROOM_WAIT_MS 60000u
 
 /* --- events: disk -> node ------------------------------------------------------------------- */
 
@@ -45,6 +49,17 @@ static void on_failed(void *ctx, int error, const char *text)
 	struct server *s = ctx;
 
 	s->events.fatal(s->events.ctx, text);
+}
+
+static void on_log_failed(void *ctx, int error, const char *text)
+{
+	struct server *s = ctx;
+
+	if ((error == -ENOSPC || error == -EDQUOT) && s->peers != NULL && !s->closing) {
+		node_ends_without_room(s->node);
+		peers_flush(s->peers);
+	}
+	on_failed(s, error, text);
 }
 
 static void on_snap_written(void *ctx, size_t buffered)
@@ -108,12 +123,13 @@ static int open_log(
 		.vote_durable = on_vote_durable,
 		.reset_done = on_log_reset,
 		.low_space = on_low_space,
-		.failed = on_failed,
+		.failed = on_log_failed,
 	};
 	struct wal_options o = {
 		.dir = s->o.dir,
 		.covered = covered,
 		.create = !s->identity.initialised,
+		.room_wait_ms = ROOM_WAIT_MS,
 		.trace = s->o.trace,
 		.took = s->o.node.took == NULL ? NULL : &s->o.node.took[TOOK_LOG_SYNC],
 	};

@@ -145,6 +145,7 @@ reboot_one_at_a_time() {
 		before[i]=$(wc -l <"$work/booted$i/ends")
 	done
 	rm -f "$shared/uptime"
+	wait_until 60 run 1 ready
 	for i in 1 2 3; do
 		run "$i" reboot &
 	done

@@ -80,6 +80,8 @@ unit_tests = [
   ['node/failed_jobs', 'core', [], node_world],
   ['node/handoff_node', 'core', [], node_world],
   ['node/hangs', 'core', [], node_world],
+  ['node/readiness', 'core', [], node_world],
+  ['node/tolerance', 'core'],
   ['node/alarms', 'core', [], node_world],
   ['node/comparison', 'core', [], node_world],
   ['node/health', 'core', ['-Wl,--wrap=json_open'], node_world],

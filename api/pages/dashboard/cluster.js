@@ -15,6 +15,17 @@ function role(n, raft) {
 	return n.voter ? 'follower' : 'learner';
 }
 
+/** @param {any} nodes */
+export const hasTwoVoters = (nodes) => nodes.nodes.filter((/** @type {any} */ n) => n.voter).length === 2;
+
+/** @param {any} nodes */
+function toleranceCard(nodes) {
+	const n = nodes.failure_tolerance;
+	return el('li', {node: 0, id: 'tolerance'},
+		el('b', {}, `${n === 0 ? 'No server' : n === 1 ? 'Any one server' : `Any ${n} servers`} may fail now`),
+		hasTwoVoters(nodes) && el('small', {}, 'Only two voters: the loss of either stops the cluster'));
+}
+
 const CLIENTS_SHOWN = 20;
 
 /**
@@ -38,6 +49,5 @@ export function showNodes(nodes, raft, clients) {
 			el('span', {class: what === 'leader' ? 'what leads' : 'what'}, what),
 			el('b', {}, `Node ${n.id}`), el('small', {}, n.host && [name(n.host), ' · '], n.addr, n.self ? ' · this one' : ''));
 	}), nodes.clients > 0 && clientsCard(nodes.clients, clients),
-	nodes.nodes.filter((/** @type {any} */ n) => n.voter).length === 2
-		&& el('li', {node: 0}, el('b', {}, 'Only two voters'), el('small', {}, 'The loss of either stops the cluster')));
+	'failure_tolerance' in nodes && toleranceCard(nodes)); // a proxy may have asked an older node
 }

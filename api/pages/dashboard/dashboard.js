@@ -4,7 +4,7 @@
 // the node, in core/reports/problems.c.
 import {clearAnswers} from './act.js';
 import {ask, isRefusal} from './ask.js';
-import {showNodes} from './cluster.js';
+import {hasTwoVoters, showNodes} from './cluster.js';
 import {showCronJob, showCronJobs} from './cron.js';
 import {showDetails} from './details.js';
 import {$, count, machine, setTime} from './dom.js';
@@ -52,6 +52,7 @@ async function refresh() {
 	else if (problems.problems.some((/** @type {any} */ p) => p.kind === 'job')) state('calm', 'Some jobs run long');
 	else if (problems.problems.some((/** @type {any} */ p) => p.kind === 'client')) state('calm', 'Some clients have gone');
 	else if (problems.total) state('calm', `Look at ${count(problems.total, 'lock', 'locks')} that others wait for`);
+	else if (hasTwoVoters(nodes)) state('calm', 'No server may fail');
 	else state('good', 'All is well');
 	showProblems(problems);
 	showQueues(queues, problems.problems, past);

@@ -151,6 +151,9 @@ static void connect_ended(struct channel *c)
 	(void)getsockopt(c->fd, SOL_SOCKET, SO_ERROR, &error, &len); /* cannot fail */
 	if (error != 0) {
 		connect_next(c, error);
+	} else if (c->events->reached != NULL) {
+		c->events->reached(c->ctx, c);
+		channel_close(c);
 	} else {
 		connected(c);
 		session_feed(c, NULL, 0);

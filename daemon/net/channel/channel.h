@@ -38,6 +38,9 @@ struct channel_events {
 	/* A long transfer has moved on, in either direction. `ordered`: a piece of the ordered lane
 	 * has arrived. NULL: not wanted. */
 	void (*busy)(void *ctx, struct channel *c, bool ordered);
+	/* If set, the dialler only tries the address: this is called when TCP has connected, and
+	 * the channel is closed before any handshake. */
+	void (*reached)(void *ctx, struct channel *c);
 };
 
 /* Connects to the first address of `to` that answers. If `certs` has an authority, the other side

@@ -8,6 +8,7 @@
 
 #include "include/coordfs/util.h"
 #include "daemon/net/clients/dial.h"
+#include "daemon/net/clients/fallback.h"
 #include "daemon/net/clients/greeting.h"
 #include "core/wire.h"
 
@@ -33,8 +34,9 @@ struct uplink {
 	struct uplink_options o;
 	struct uplink_events events;
 	struct servers servers;
-	struct dial *dial; /* owned */
-	uv_timer_t timer;  /* begins the next round of `dial` */
+	struct dial *dial;         /* owned */
+	struct fallback *fallback; /* owned */
+	uv_timer_t timer;          /* begins the next round of `dial` */
 
 	struct channel *channel; /* owned; NULL: no server has this client */
 	const char *seeks;       /* borrowed: why `channel` is to be replaced; NULL: it is not */
@@ -172,6 +174,11 @@ const char *uplink_fault(const struct uplink *u)
 	return u->fault[0] != '\0' ? u->fault : "none has answered yet";
 }
 
+const char *uplink_fallback_fault(const struct uplink *u)
+{
+	return u->channel != NULL ? fallback_fault(u->fallback) : NULL;
+}
+
 void uplink_send(struct uplink *u, const void *frame, size_t len)
 {
 	if (u->channel != NULL && channel_queued(u->channel) + len > QUEUED_MAX) {
@@ -268,6 +275,7 @@ static void on_admitted(
 	u->took_ms = took_ms;
 	u->refused_ms = 0;
 	u->move_pause_ms = MOVE_PAUSE_MS;
+	fallback_server_is(u->fallback, server, addr);
 	move_later(u);
 	TRACE(&u->o.trace, TRACE_INFO, "server.up", "id=%" PRIu64 " addr=%s", server, addr);
 	u->events.up(u->events.ctx, server);
@@ -375,6 +383,7 @@ struct uplink *uplink_new(
 	servers_init(&u->servers, o->dir, o->servers, greeting_number(o->key));
 	u->dial = dial_new(
 		loop, &u->o, &(struct dial_events){u, on_admitted, on_failed, on_round_over});
+	u->fallback = fallback_new(loop, &u->servers, events->is_live, events->ctx);
 	(void)uv_timer_init(loop, &u->timer); /* cannot fail */
 	u->timer.data = u;
 	wake(u, 0);
@@ -395,6 +404,7 @@ void uplink_close(struct uplink *u)
 		uplink_flush(u);
 		channel_close(u->channel);
 		dial_close(u->dial);
+		fallback_close(u->fallback);
 		uv_close((uv_handle_t *)&u->timer, on_closed);
 	}
 }

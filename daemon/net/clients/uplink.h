@@ -36,6 +36,8 @@ struct uplink_events {
 	void (*revoked)(void *ctx);
 	/* May a busy server admit other clients first? */
 	bool (*can_wait)(void *ctx);
+	/* Is this member known to work? NULL: the client does not check that it reaches others. */
+	bool (*is_live)(void *ctx, uint64_t member);
 };
 
 /* The texts are borrowed for good. */
@@ -65,5 +67,7 @@ void uplink_leave(struct uplink *u, const char *why);
 void uplink_seek(struct uplink *u, const char *why);
 /* The last failure, with the address of that server. Borrowed. */
 const char *uplink_fault(const struct uplink *u);
+/* As fallback_fault(). */
+const char *uplink_fallback_fault(const struct uplink *u);
 
 #endif

@@ -84,6 +84,14 @@ groups:
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: cannot be dialled at its address"
           description: "Next step: check its name in DNS, its firewall and its --listen. If the name has a new IP address, stop and start coordd there. If its address is lost for good, run `coordctl leave` there, and let it join again."
+      - alert: CoordfsSingleServer
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="single_server"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="single_server"}, "node", "$1", "exported_node", "(.+)"))
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: the client reaches only one server, and would lose the tree with it"
+          description: "Next step: let that client resolve the names of all servers, and open their ports to it."
       - alert: CoordfsNodeBehind
         expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="catching_up"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
           or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="catching_up"}, "node", "$1", "exported_node", "(.+)"))

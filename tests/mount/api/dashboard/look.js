@@ -67,6 +67,7 @@ const looks = {
 	async well(page) {
 		await shows(page, '#state', 'All is well');
 		await shows(page, '#nodes li', 'Node 3');
+		await shows(page, '#tolerance', 'Any one server may fail now');
 		await shows(page, '#lock-list tr', 'build');
 		await shows(page, '#queue-list tr', /mails.*0.*1/);
 		await shows(page, '#events li', 'takes part');

@@ -168,6 +168,7 @@ all_machines_are_upgraded() {
 	leader=$(leading_server)
 	for i in "${CLIENTS[@]}" $((leader % 3 + 1)) $(((leader + 1) % 3 + 1)) "$leader"; do
 		copy_package "$i"
+		[ "$i" -gt 3 ] || wait_until 60 run "$i" ready
 		run "$i" upgrade
 		expect_equal "$(dpkg-deb -f "$shared"/coordfs_*.deb Version)" "$(at "$i" dpkg-query -W -f '${Version}' coordfs)" "the version"
 		runs_installed_coordd "$i"
