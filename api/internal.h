@@ -416,6 +416,7 @@ api_handler api_queue_set;
 api_handler api_queue_peek;
 api_handler api_queue_wait;
 api_handler api_queue_remove;
+api_handler api_queue_restore;
 api_handler api_queue_requeue;
 api_handler api_queue_skip;
 api_handler api_queue_purge;

@@ -44,6 +44,7 @@ api_sources = api_readers + files(
   'queues/queue_request.c',
   'queues/queues.c',
   'queues/receipts.c',
+  'queues/restore.c',
   'queues/show.c',
   'queues/wait.c',
   'values/held.c',

@@ -96,6 +96,12 @@
 #define WIRE_FORMAT_UPLOADS 11u
 /* Members that can apply it answer QueueAck.compare. No command has this format for that. */
 #define WIRE_FORMAT_COMPARISON 12u
+/* Of the setting protect. */
+#define WIRE_FORMAT_PROTECT 12u
+/* Of pushes that restore jobs of a backup. */
+#define WIRE_FORMAT_RESTORED_JOBS 12u
+/* Of the count of lines that whole_lines has dropped. */
+#define WIRE_FORMAT_DROPPED_LINES 12u
 /* The newest format that this program reads. */
 #define WIRE_FORMAT_NEWEST 12u
 

@@ -426,6 +426,8 @@ const struct command commands[] = {
 		ctl_queue_set, set_options, NAMES_QUEUE},
 	{"queue delete", "NAME", "remove a queue with its messages, dead letters and settings",
 		ctl_queue_delete, NULL, NAMES_QUEUE},
+	{"queue restore", "BACKUP NAME", "put one queue of a backup back into the running cluster",
+		ctl_queue_restore, NULL, NAMES_FILE},
 
 	{"get", "KEY", "print the value cache/KEY", ctl_get, get_options, .heading = "Values"},
 	{"put", "KEY [VALUE]", "set cache/KEY to VALUE, or to standard input", ctl_put, put_options},
@@ -512,9 +514,10 @@ void commands_init(struct ctl *ctl)
 		set_options[i] = (struct cli_option){
 			names[i], 0, values[s->range.type], s->help, AT(settings[0]), s->range};
 		set_options[i].field.offset += i * sizeof ctl->settings[0];
-		set_options[i].abbreviation = strcmp(s->name, "keep_taken") == 0 ? "k" : NULL;
 		ctl->settings[i] = CTL_UNSET;
 	}
+	set_options[QUEUE_SETTING_FORGETS].abbreviation = "k";
+	set_options[QUEUE_SETTING_PAUSED].abbreviation = "p";
 }
 
 const struct command *command_find(const char *name)

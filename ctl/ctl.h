@@ -180,6 +180,7 @@ int ctl_queue_pause(const struct ctl *ctl);
 int ctl_queue_resume(const struct ctl *ctl);
 int ctl_queue_wait(const struct ctl *ctl);
 int ctl_queue_remove(const struct ctl *ctl);
+int ctl_queue_restore(const struct ctl *ctl);
 int ctl_queue_purge(const struct ctl *ctl);
 int ctl_queue_show(const struct ctl *ctl);
 int ctl_queue_skip(const struct ctl *ctl);

@@ -51,6 +51,8 @@ static const struct example {
 	{"queue purge", "discard the dead letters", "coordctl queue purge --dead images"},
 	{"queue skip", "go on after the status has reported lost messages",
 		"coordctl queue skip jobs"},
+	{"queue restore", "bring back a queue that was removed by mistake",
+		"coordctl queue restore coordfs.backup images"},
 	{"queue pause", "start no jobs during maintenance", "coordctl queue pause images"},
 	{"queue resume", "start jobs again after maintenance", "coordctl queue resume images"},
 	{"queue set", "try each job five times, with growing pauses",

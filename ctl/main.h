@@ -10,7 +10,9 @@
 /* The commands for which coordctl becomes coordd. */
 #define CTL_COORDD_COMMANDS(X)                                                                     \
 	X(ctl_init)                                                                                \
-	X(ctl_join) X(ctl_leave) X(ctl_token) X(ctl_secret_rotate) X(ctl_backup) X(ctl_restore)
+	X(ctl_join)                                                                                \
+	X(ctl_leave)                                                                               \
+	X(ctl_token) X(ctl_secret_rotate) X(ctl_backup) X(ctl_restore) X(ctl_queue_restore)
 
 _Noreturn void ctl_main(int argc, char **argv);
 

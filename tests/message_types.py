@@ -24,6 +24,7 @@ REASONS = {
         FeedBatch FeedRecord FeedResult FeedQueueEvent""",
     "measured by its sender, with no fact of a caller: health_test.c": "Health Condition Progress Settings Setting",
     "a server fills it from the requests that it has accepted: token_uses_test.c": "TokenUses TokenUse",
+    "made from the state of a backup, and compared with the restored queue: queue_restore.sh": "RestorePart",
     "a handshake, which its receiver checks and does not pass on": "ClientHello channel.Hello channel.Welcome",
 }
 

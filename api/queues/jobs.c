@@ -176,7 +176,7 @@ static void delete_queue(struct queue_request *e, const struct core_queue_info *
 	const struct api_user user = api_user(e->api, e->request);
 
 	if (user.uid == info->attr.uid || api_is_operator(e->api, e->request)) {
-		e->op = core_queue_remove(e->api->o.core, e->name, e->queue, on_deleted, e);
+		e->op = core_queue_delete(e->api->o.core, e->name, e->queue, on_deleted, e);
 	} else {
 		queue_request_free(e);
 	}

@@ -33,8 +33,9 @@ struct api_push {
 	uint64_t inherited_ms;        /* steady time of a push to an earlier process; else 0 */
 	uint64_t queue;               /* that has got the message; 0: unknown */
 	bool named;
-	bool retried;   /* after the queue had turned out to be another one */
-	bool duplicate; /* `message` had the key already */
+	bool retried;      /* after the queue had turned out to be another one */
+	bool duplicate;    /* `message` had the key already */
+	bool unended_line; /* the client drops a line if the queue has whole_lines */
 	/* While a request waits. `messages` is owned; all else is borrowed from the request. */
 	struct core_push wanted;
 	UT_hash_handle hh; /* api->pushes, oldest first, if `named` */
@@ -71,6 +72,9 @@ static void answer_pushed(struct http_request *r, const struct api_push *p)
 	if (p->message == 0 && core_queue_find(p->api->o.core, p->wanted.name, &info) &&
 		info.attr.whole_lines) {
 		json_bool(&j, "whole_lines", true);
+		if (p->unended_line) {
+			core_queue_count_dropped_line(p->api->o.core, info.queue);
+		}
 	}
 	if (p->duplicate) {
 		json_bool(&j, "duplicate", true);
@@ -428,6 +432,7 @@ void api_queue_push(struct api *a, struct http_request *r, const struct fields *
 	}
 	if (p == NULL) {
 		p = push_new(a, id != NULL ? &key : NULL);
+		p->unended_line = fields_value(f, "unended_line");
 		push_wait(p, r, &wanted);
 		push_submit(p);
 	} else if (p->message != 0) { /* the client has pushed this before */

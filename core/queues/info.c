@@ -34,6 +34,7 @@ void queue_describe(const struct node *n, const struct queue *q, struct core_que
 		.retrying = q->n_retrying,
 		.retried = q->n_retried,
 		.died = q->n_died,
+		.dropped_lines = q->n_dropped_lines,
 		.removed = q->n_removed,
 		.paused_unix_ms = q->paused_unix_ms,
 		.owner = queue_owner(n, q->serial),

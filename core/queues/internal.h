@@ -480,6 +480,9 @@ struct core_queue_op *queue_op_begin(
  * changes of this node, and ends with ST_DENIED if one is lost that was made since that entry. */
 struct core_queue_op *queue_op_begin_ack(struct node *n, const Wire__Command *command,
 	uint64_t taken_at, core_queue_fn *done, void *arg);
+/* core_queue_push(), after these `writes`. With `restore`, which is copied, see QueueRestore. */
+struct core_queue_op *queue_op_push(struct node *n, const struct core_push *push,
+	struct cache_mark writes, Wire__QueueRestore *restore, core_queue_fn *done, void *arg);
 void queue_ops_session_lost(struct node *n);
 void queue_ops_live(struct node *n);
 /* A queue may have room: messages have left it, its limit has changed, or it is gone. */
@@ -777,6 +780,10 @@ void page_fill_ended(struct page *page, const struct node *n, const struct core_
 	const struct queue *q);
 
 /* look.c */
+/* A look whose page has all jobs of the part. Those that this cluster's store lacks have
+ * `bytes_lost`. */
+struct core_look *look_at_backup(
+	struct node *n, const Wire__RestorePart *part, core_look_fn *done, void *arg);
 void looks_tick(struct node *n);
 void looks_note_waits(const struct node *n, struct waits *w);
 bool looks_answer(struct node *n); /* true: something was answered */

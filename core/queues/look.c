@@ -30,6 +30,8 @@ struct core_look {
 	enum status status;
 	bool answered;
 	bool again;
+	bool of_backup;   /* its messages are in no queue, so missing bytes are no problem */
+	bool skips_store; /* such messages are not in this cluster's store */
 	struct core_queue_op *catching_up; /* borrowed; or NULL */
 	uint64_t *missed; /* owned: the ids without bytes in the first pass, sorted */
 	size_t n_missed;
@@ -85,7 +87,7 @@ static void fetched(void *arg, uint8_t **bytes)
 	part->fetch = NULL;
 	part->bytes = bytes != NULL ? TAKE(*bytes) : NULL;
 	part->look->n_missing--;
-	if (part->look->n_missing == 0 && part->look->missed == NULL) {
+	if (part->look->n_missing == 0 && part->look->missed == NULL && !part->look->of_backup) {
 		check_misses(part->look);
 	}
 }
@@ -115,6 +117,9 @@ static void add(struct core_look *look, const Wire__LookedMessage *w)
 		.len = w->stored != NULL ? w->stored->len : w->data.len};
 	if (w->stored == NULL) {
 		part->bytes = xmemdup(w->data.data, w->data.len);
+		return;
+	}
+	if (look->skips_store) {
 		return;
 	}
 	stored = stored_from_wire(w->stored);
@@ -248,10 +253,8 @@ static enum status refusal(struct node *n, const struct core_listing *l)
 	return ST_OK;
 }
 
-struct core_look *core_queue_look(
-	struct core *c, const struct core_listing *listing, core_look_fn *done, void *arg)
+static struct core_look *look_new(struct node *n, core_look_fn *done, void *arg)
 {
-	struct node *n = node_of_core(c);
 	struct core_look *look = xcalloc(1, sizeof *look);
 
 	look->node = n;
@@ -259,6 +262,29 @@ struct core_look *core_queue_look(
 	look->done = done;
 	look->arg = arg;
 	DL_APPEND(n->queues->looks, look);
+	return look;
+}
+
+struct core_look *look_at_backup(
+	struct node *n, const Wire__RestorePart *part, core_look_fn *done, void *arg)
+{
+	struct core_look *look = look_new(n, done, arg);
+	Wire__Looked page = WIRE__LOOKED__INIT;
+
+	look->of_backup = true;
+	look->skips_store = !store_exists(n) || part->cluster != state_cluster(n->state);
+	page.messages = part->jobs;
+	page.n_messages = part->n_jobs;
+	take_page(look, &page);
+	return look;
+}
+
+struct core_look *core_queue_look(
+	struct core *c, const struct core_listing *listing, core_look_fn *done, void *arg)
+{
+	struct node *n = node_of_core(c);
+	struct core_look *look = look_new(n, done, arg);
+
 	look->listing = *listing;
 	look->status = refusal(n, listing);
 	if (look->status != ST_OK) {
@@ -279,13 +305,15 @@ static void complete(struct core_look *look)
 		if (look->parts[i].bytes != NULL) {
 			look->messages[i].data = look->parts[i].bytes;
 			look->messages[page->n++] = look->messages[i];
-		} else if (was_missed(look, look->messages[i].id)) {
+		} else if (look->of_backup || was_missed(look, look->messages[i].id)) {
 			look->messages[i].bytes_lost = true;
 			look->messages[i].data = "";
 			look->messages[i].len = 0;
 			look->messages[page->n++] = look->messages[i];
-			core_problem_occurred(
-				core_of_node(look->node), PROBLEM_STORE_MISSING, NULL);
+			if (!look->of_backup) {
+				core_problem_occurred(
+					core_of_node(look->node), PROBLEM_STORE_MISSING, NULL);
+			}
 		}
 	}
 	if (look->n == 0 || look->parts[0].bytes == NULL) {

@@ -831,10 +831,16 @@ static void put_key(const struct core_push *push, Wire__PushKey *w)
 	w->account = push->account;
 	w->low = hash.low64;
 	w->high = hash.high64;
+}
+
+static uint64_t content_of(const struct core_push *push)
+{
+	uint64_t hash = 0;
+
 	for (size_t i = 0; i < push->n; i++) {
-		w->content = XXH3_64bits_withSeed(
-			push->messages[i].data, push->messages[i].len, w->content);
+		hash = XXH3_64bits_withSeed(push->messages[i].data, push->messages[i].len, hash);
 	}
+	return hash;
 }
 
 struct core_push_mark core_push_mark_now(struct core *c)
@@ -853,7 +859,13 @@ struct core_queue_op *core_queue_push(
 struct core_queue_op *core_queue_push_after(struct core *c, const struct core_push *push,
 	struct core_push_mark mark, core_queue_fn *done, void *arg)
 {
-	struct node *n = node_of_core(c);
+	return queue_op_push(node_of_core(c), push, (struct cache_mark){mark.change, mark.n_lost},
+		NULL, done, arg);
+}
+
+struct core_queue_op *queue_op_push(struct node *n, const struct core_push *push,
+	struct cache_mark writes, Wire__QueueRestore *restore, core_queue_fn *done, void *arg)
+{
 	Wire__QueuePush w = WIRE__QUEUE_PUSH__INIT;
 	Wire__Command *command = WIRE_COMMAND(QUEUE_PUSH, queue_push, &w);
 	Wire__PushKey once = WIRE__PUSH_KEY__INIT;
@@ -870,12 +882,20 @@ struct core_queue_op *core_queue_push_after(struct core *c, const struct core_pu
 		}
 		command->format = WIRE_FORMAT_JOBS;
 	}
-	if (push->once.len > 0 && push->n > 0) {
+	if (push->once.len > 0 && (push->n > 0 || restore != NULL)) {
 		command->format = members_lacking(n, WIRE_FORMAT_KEYS_OF_QUEUES) == 0
 					  ? WIRE_FORMAT_KEYS_OF_QUEUES
 					  : WIRE_FORMAT_PUSH_KEYS;
 		put_key(push, &once);
+		once.content = restore == NULL ? content_of(push) : 0; /* the store may lose jobs */
 		w.once = &once;
+	}
+	if (restore != NULL) {
+		if (members_lacking(n, WIRE_FORMAT_RESTORED_JOBS) != 0) {
+			return refuse(n, ST_TOO_OLD, done, arg);
+		}
+		command->format = WIRE_FORMAT_RESTORED_JOBS;
+		w.restore = restore;
 	}
 	stores = route(n, push->last, store_takes(n, push->n, push_bytes(push)), ST_OK) != TO_LOG;
 	(stores ? put_lengths : put_messages)(push, &w);
@@ -897,7 +917,7 @@ struct core_queue_op *core_queue_push_after(struct core *c, const struct core_pu
 	op->certain = push->certain;
 	op->last = push->last;
 	op->n = MAX(push->n, 1);
-	op->writes = (struct cache_mark){mark.change, mark.n_lost};
+	op->writes = writes;
 	op->parts = stores ? copy_parts(push) : NULL;
 	if (push->n == 0 && push->wait && !n->stopping) {
 		wait_for_room(n, op, push->queue);
@@ -937,15 +957,40 @@ struct core_queue_op *core_queue_create_for(
 	return create(node_of_core(c), push, false, done, arg);
 }
 
-struct core_queue_op *core_queue_remove(
-	struct core *c, struct core_name name, uint64_t queue, core_queue_fn *done, void *arg)
+void core_queue_count_dropped_line(struct core *c, uint64_t queue)
+{
+	Wire__QueuePush w = WIRE__QUEUE_PUSH__INIT;
+	Wire__Command *command = WIRE_COMMAND(QUEUE_PUSH, queue_push, &w);
+
+	command->format = WIRE_FORMAT_DROPPED_LINES;
+	w.queue = queue;
+	w.line_dropped = true;
+	if (members_lacking(node_of_core(c), command->format) == 0) {
+		(void)op_new(node_of_core(c), command, NULL, NULL); /* it frees itself */
+	}
+}
+
+static struct core_queue_op *remove_queue(struct node *n, struct core_name name, uint64_t queue,
+	bool despite_protect, core_queue_fn *done, void *arg)
 {
 	Wire__QueueRemove w = WIRE__QUEUE_REMOVE__INIT;
 
 	w.name = wire_name(name.bytes, name.len);
 	w.queue = queue;
-	return impatient(node_of_core(c),
-		act_new(node_of_core(c), WIRE_COMMAND(QUEUE_REMOVE, queue_remove, &w), done, arg));
+	w.despite_protect = despite_protect;
+	return impatient(n, act_new(n, WIRE_COMMAND(QUEUE_REMOVE, queue_remove, &w), done, arg));
+}
+
+struct core_queue_op *core_queue_remove(
+	struct core *c, struct core_name name, uint64_t queue, core_queue_fn *done, void *arg)
+{
+	return remove_queue(node_of_core(c), name, queue, false, done, arg);
+}
+
+struct core_queue_op *core_queue_delete(
+	struct core *c, struct core_name name, uint64_t queue, core_queue_fn *done, void *arg)
+{
+	return remove_queue(node_of_core(c), name, queue, true, done, arg);
 }
 
 struct core_queue_op *core_queue_rename(struct core *c, struct core_name name, uint64_t queue,

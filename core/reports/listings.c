@@ -346,6 +346,7 @@ static void report_queue(struct json *j, const struct core_queue_info *info)
 	}
 	json_u64(j, "delayed", info->delayed);
 	json_u64(j, "died", info->died);
+	json_u64(j, "dropped_lines", info->dropped_lines);
 	json_u64(j, "changed", info->changed_unix_ms);
 	json_u64(j, "oldest", info->oldest_unix_ms);
 }

@@ -423,7 +423,7 @@ static bool may_queue_name(const struct check *c, enum verb verb, ProtobufCBinar
 
 static bool may_push(const struct check *c, const Wire__QueuePush *w)
 {
-	if (is_empty(w)) {
+	if (is_empty(w) && !w->line_dropped) {
 		return true; /* it has taken the place of a command that the leader refused */
 	}
 	return queue_of_serial(c->state, w->queue) != NULL ? may_queue(c, VERB_PUSH, w->queue)

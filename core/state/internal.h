@@ -590,6 +590,11 @@ void label_clear(struct state *s, struct queue *q, uint64_t id);
 const struct label *label_of_key(const struct queue *q, struct core_bytes key);
 void labels_fini(struct queue *q);
 
+/* Append the i-th message of a push, with so many failed deliveries. Returns its id. If the
+ * messages are in the store, they are the parts of `thing`. */
+uint64_t queue_append_pushed(struct state *s, struct queue *q, const Wire__QueuePush *cmd,
+	const struct stored_thing *thing, size_t i, uint32_t deliveries);
+
 /* --- removals.c --------------------------------------------------------------------------- */
 
 /* Messages with these public ids have joined `q`, or its delayed messages. */
@@ -610,6 +615,14 @@ bool removals_restore(const struct state *s, struct removals *r, const Wire__Sna
 enum status queue_move(struct state *s, const Wire__QueueMove *cmd, uint64_t *ret_count);
 /* Like queue_transfer(), and calls the hooks. */
 void queue_requeue(struct state *s, struct queue *from, struct queue *to, const struct message *m);
+
+/* --- restored_jobs.c ---------------------------------------------------------------------- */
+
+/* Does `cmd->restore` fit the messages of the push, and the queue that it names? */
+bool restored_jobs_are_valid(const Wire__QueuePush *cmd);
+/* Add the jobs of a valid push. Returns the result of the command. */
+uint64_t restored_jobs_add(struct state *s, struct queue *q, const Wire__QueuePush *cmd,
+	const struct stored_thing *thing);
 
 /* --- queue_table.c ------------------------------------------------------------------------ */
 

@@ -375,7 +375,8 @@ static bool gives_back(const Wire__Command *cmd)
 	case WIRE__COMMAND__OP_LEASE_RENEW:
 		return !cmd->lease_renew->create;
 	case WIRE__COMMAND__OP_QUEUE_PUSH:
-		return cmd->queue_push->n_messages == 0 &&
+		return cmd->queue_push->restore == NULL && !cmd->queue_push->line_dropped &&
+		       cmd->queue_push->n_messages == 0 &&
 		       cmd->queue_push->n_stored == 0; /* an empty push replaces a refused one */
 	case WIRE__COMMAND__OP_SESSION_OPEN:
 	case WIRE__COMMAND__OP_LOCK_ACQUIRE:
@@ -415,6 +416,8 @@ static struct state_origin origin_of(const Wire__Command *cmd)
 			cmd->op_case == WIRE__COMMAND__OP_BACKUP_SAVED ||
 			cmd->op_case == WIRE__COMMAND__OP_CLOCK_STEP ||
 			cmd->op_case == WIRE__COMMAND__OP_QUEUE_LEASE ||
+			(cmd->op_case == WIRE__COMMAND__OP_QUEUE_PUSH &&
+				cmd->queue_push->restore != NULL) ||
 			(o.moves && cmd->queue_move->salvager != 0);
 	if (cmd->op_case == WIRE__COMMAND__OP_SESSION_OPEN) {
 		o.for_clients = cmd->session_open->client;

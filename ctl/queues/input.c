@@ -10,6 +10,8 @@
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
+#include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "ctl/ctl.h"
@@ -116,6 +118,26 @@ void input_begin_list(struct input *in)
 		in->at = 3;
 	}
 	find_line_end(in);
+}
+
+/* A queue is a regular file too, but each read takes a job. */
+static bool is_queue(int fd)
+{
+	return fgetxattr(fd, "user.coordfs.depth", NULL, 0) >= 0;
+}
+
+int input_last_of_file(const struct input *in)
+{
+	const off_t at = lseek(STDIN_FILENO, 0, SEEK_CUR);
+	unsigned char last;
+	struct stat st;
+
+	if (at < 0 || fstat(STDIN_FILENO, &st) < 0 || !S_ISREG(st.st_mode) ||
+		at - (off_t)(in->len - in->at) >= st.st_size || is_queue(STDIN_FILENO) ||
+		pread(STDIN_FILENO, &last, 1, st.st_size - 1) != 1) {
+		return EOF;
+	}
+	return last == '\r' && in->cr_ends_lines ? '\n' : last;
 }
 
 int input_getc(struct input *in)

@@ -26,6 +26,10 @@ void input_fini(struct input *in);
  * A list without a line feed ends its lines with CR, as spreadsheets save it for the Macintosh. */
 void input_begin_list(struct input *in);
 
+/* The last byte that input_getc() will return, if standard input is a regular file. EOF: there is
+ * none, or it is not known. */
+int input_last_of_file(const struct input *in);
+
 /* As getc(stdin), but a CR that ends a line becomes a line feed. */
 int input_getc(struct input *in);
 /* Would input_getc() return without waiting? */

@@ -226,3 +226,14 @@ void meter_update(struct meter *m, const struct meter_counts *counts)
 	m->due_ms = now_ms + METER_MS;
 	draw(m);
 }
+
+void meter_update_sent(struct meter *m, uint64_t sent, uint64_t total)
+{
+	if (m == NULL) {
+		return;
+	}
+	m->due_ms = ctl_now_ms() + METER_MS;
+	(void)snprintf(
+		m->line, sizeof m->line, "%" PRIu64 " of %" PRIu64 " jobs sent", sent, total);
+	draw(m);
+}

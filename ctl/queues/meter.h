@@ -30,6 +30,8 @@ void meter_free(struct meter *m);
 
 bool meter_is_due(const struct meter *m);
 void meter_update(struct meter *m, const struct meter_counts *counts);
+/* In the place of meter_update(), for a command that only sends jobs. */
+void meter_update_sent(struct meter *m, uint64_t sent, uint64_t total);
 /* Call these before and after writing to standard output, which may lead to the same terminal. */
 void meter_hide(struct meter *m);
 void meter_show(struct meter *m);

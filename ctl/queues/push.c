@@ -213,13 +213,17 @@ static void add(struct pusher *p, const char *data, size_t len)
 	p->bytes += len;
 }
 
-/* Make the queue, so that workers and waits find it. Returns its setting whole_lines. */
-static bool make_queue(struct pusher *p)
+/* Make the queue, so that workers and waits find it. Returns its setting whole_lines, under
+ * which the queue counts an `unended_line` as dropped. */
+static bool make_queue(struct pusher *p, bool unended_line)
 {
-	CLEANUP(answer_fini)
-	struct answer a = CALL(
-		p->client, "/queue/push", body_of(p, 0, 0), .is_idempotent = p->key[0] != '\0');
+	cJSON *body = body_of(p, 0, 0);
+	CLEANUP(answer_fini) struct answer a = {0};
 
+	if (unended_line) {
+		(void)cJSON_AddBoolToObject(body, "unended_line", true);
+	}
+	a = CALL(p->client, "/queue/push", body, .is_idempotent = p->key[0] != '\0');
 	client_need_status(p->client, &a);
 	if (a.status != 200) {
 		ctl_fail(CTL_FAILED, "%s", answer_message(&a));
@@ -256,13 +260,30 @@ static void warn_if_blank(struct pusher *p, const char *line, size_t len)
 	}
 }
 
+/* The end of a file is known beforehand. If its other lines were pushed, a second try would double
+ * them. */
+static void check_end_of_file(struct pusher *p, const struct input *in)
+{
+	const char *end = p->ctl->null ? "NUL" : "newline";
+	const int last = input_last_of_file(in);
+
+	if (last != EOF && last != (p->ctl->null ? '\0' : '\n') && make_queue(p, false)) {
+		ctl_fail(CTL_FAILED,
+			"%s: nothing is pushed: the last line of the file has no %s at its end, "
+			"and "
+			"the queue has the setting whole_lines. If that line is complete, add the "
+			"%s",
+			p->ctl->operands[0], end, end);
+	}
+}
+
 /* Call it for a last line without a newline, before it is added. Spreadsheets end no last line. */
 static void check_cut(struct pusher *p, const struct input *in)
 {
 	const char *end = p->ctl->null ? "NUL" : "newline";
 	struct stat st;
 
-	if (make_queue(p)) {
+	if (make_queue(p, true)) {
 		flush(p);
 		ctl_fail(CTL_FAILED,
 			"%s: line %zu has no %s at its end, and is not pushed: the queue has "
@@ -302,6 +323,9 @@ static void add_input(struct pusher *p, uint64_t end_ms)
 
 	if (is_text) {
 		input_begin_list(&in);
+	}
+	if (!whole) {
+		check_end_of_file(p, &in);
 	}
 	do {
 		size_t len = 0;
@@ -362,7 +386,7 @@ int ctl_queue_push(const struct ctl *ctl)
 		p.at_unix_ms = when_parse(p.client, ctl->at);
 	}
 	if (ctl->wait && !ctl->results) { /* a new queue would keep no results */
-		(void)make_queue(&p);
+		(void)make_queue(&p, false);
 	}
 	if (ctl->wait) {
 		p.awaited = batch_new(ctl, wait);
@@ -376,7 +400,7 @@ int ctl_queue_push(const struct ctl *ctl)
 	}
 	flush(&p);
 	if (p.pushed == 0) {
-		(void)make_queue(&p);
+		(void)make_queue(&p, false);
 	}
 	if (ctl->wait) {
 		status = batch_finish(p.awaited);

@@ -77,6 +77,25 @@ static bool shows_batch_settings(const cJSON *report)
 	return false;
 }
 
+static void tell_dropped_lines(const cJSON *report)
+{
+	const cJSON *queue;
+
+	(void)fflush(stdout); /* keeps the output in order */
+	cJSON_ArrayForEach(queue, cJSON_GetObjectItemCaseSensitive(report, "queues"))
+	{
+		const double n = ctl_number(queue, "dropped_lines");
+
+		if (n > 0) {
+			CLEANUP(freep) char *name = table_text(ctl_text(queue, "name"), true);
+
+			(void)fprintf(stderr,
+				"coordctl: %s: whole_lines has dropped %.0f %s without a newline\n",
+				name, n, n == 1 ? "line" : "lines");
+		}
+	}
+}
+
 int ctl_queue_list(const struct ctl *ctl)
 {
 	static const char *const titles[] = {"MESSAGES", "IN FLIGHT", "READERS", "NODE",
@@ -115,6 +134,7 @@ int ctl_queue_list(const struct ctl *ctl)
 			table_add_text(&t, ctl_text(queue, "name"));
 		}
 		table_print(&t);
+		tell_dropped_lines(a.json);
 	}
 	ctl_tell_cut(a.json, "queues");
 	return CTL_OK;

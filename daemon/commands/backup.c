@@ -1,6 +1,8 @@
 /*
  * backup.c - coordctl backup, restore.
  */
+#include "daemon/commands/backup.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
@@ -123,8 +125,7 @@ static void publish(struct client *c, const char *part, const char *file)
 	(void)close(dir); /* already synced */
 }
 
-/* Creates a file without a name, for a backup that goes through a pipe: it is read twice. */
-static int make_spool(struct client *c)
+int backup_spool(struct client *c)
 {
 	const char *dir = getenv("TMPDIR") != NULL ? getenv("TMPDIR") : "/var/tmp";
 	char path[PATH_MAX];
@@ -212,7 +213,7 @@ int ctl_backup(const struct ctl *ctl)
 		c = client_new(found != NULL ? found : ctl->socket);
 	}
 	if (piped) {
-		spool = make_spool(c);
+		spool = backup_spool(c);
 		NEED_MEMORY(asprintf(&part, "/proc/self/fd/%d", spool) >= 0);
 	} else {
 		part = make_part(c, file);
@@ -249,15 +250,14 @@ static void print_valid(const struct core_token *t)
 		t->http ? "HTTP" : "client", t->name);
 }
 
-/* Returns the path of the backup, which for "-" is a copy of standard input. */
-static const char *seekable(const char *file)
+const char *backup_seekable(const char *file)
 {
 	int spool;
 
 	if (strcmp(file, "-") != 0) {
 		return file;
 	}
-	spool = make_spool(NULL);
+	spool = backup_spool(NULL);
 	copy(NULL, STDIN_FILENO, spool);
 	(void)dup2(spool, STDIN_FILENO); /* cannot fail; error messages name the file */
 	return "/dev/stdin";
@@ -277,7 +277,8 @@ static int restore_node(const struct ctl *ctl)
 			  "reach it",
 			addr);
 	}
-	if (backup_restore(seekable(file), dir, addr, print_valid, &node, err, sizeof err) < 0) {
+	if (backup_restore(backup_seekable(file), dir, addr, print_valid, &node, err, sizeof err) <
+		0) {
 		ctl_fail(CTL_FAILED, "%s", err);
 	}
 	(void)printf(
@@ -315,8 +316,8 @@ static int restore_files(const struct ctl *ctl)
 	if (ctl->dir != NULL || ctl->address != NULL) {
 		ctl_usage("%s does not go with --to", ctl->dir != NULL ? "--dir" : "--listen");
 	}
-	if (extract_backup(seekable(ctl->operands[0]), ctl->to, print_note, &t, err, sizeof err) <
-		0) {
+	if (extract_backup(backup_seekable(ctl->operands[0]), ctl->to, print_note, &t, err,
+		    sizeof err) < 0) {
 		ctl_fail(CTL_FAILED, "%s", err);
 	}
 	warn_of_files(t.without_owner, "their owner or group: that needs root");

@@ -3,7 +3,11 @@
  */
 #include "daemon/disk/backup_backlog.h"
 
+#include <errno.h>
 #include <stdio.h>
+#include <unistd.h>
+
+#include "include/coordfs/util.h"
 
 static void sync_all(struct backup_backlog *b)
 {
@@ -74,6 +78,64 @@ int backup_backlog_init(struct backup_backlog *b, const char *dir, struct snap_e
 	return rc;
 }
 
+/* Files are numbered from 1, and only the newest one grows. */
+static bool spool_write(void *ctx, uint64_t file, uint64_t offset, const void *data, size_t len)
+{
+	struct backup_backlog *b = ctx;
+
+	if (b->error == 0 && offset == 0) {
+		GROW(b->starts, b->starts_cap, b->n_starts + 1);
+		b->starts[b->n_starts++] = b->spool_bytes;
+	}
+	ASSERT(b->error != 0 || file == b->n_starts);
+	for (size_t at = 0; at < len && b->error == 0;) {
+		const ssize_t n = write(b->spool, (const char *)data + at, len - at);
+
+		if (n < 0) {
+			b->error = -errno;
+			(void)snprintf(b->text, sizeof b->text,
+				"the temporary file cannot be written (%s): set TMPDIR to a "
+				"directory with room for the backup",
+				strerror(errno));
+		} else {
+			at += (size_t)n;
+			b->spool_bytes += (size_t)n;
+		}
+	}
+	return b->error == 0;
+}
+
+static int spool_read(void *ctx, uint64_t file, uint64_t offset, void *to, size_t len)
+{
+	const struct backup_backlog *b = ctx;
+	const ssize_t n = pread(b->spool, to, len, (off_t)(b->starts[file - 1] + offset));
+
+	if (n < 0) {
+		return -errno;
+	}
+	return (size_t)n == len ? 0 : -ENODATA;
+}
+
+static void spool_damaged(void *ctx, uint64_t file, uint64_t offset, const char *why)
+{
+	struct backup_backlog *b = ctx;
+
+	(void)snprintf(b->damage, sizeof b->damage, "the temporary file cannot be read: %s", why);
+}
+
+void backup_backlog_init_spool(struct backup_backlog *b, int spool)
+{
+	const struct backlog_limits limits = backlog_limits_for(UINT64_MAX);
+	const struct backlog_env env = {.ctx = b,
+		.write = spool_write,
+		.rewrite = env_rewrite,
+		.read = spool_read,
+		.damaged = spool_damaged};
+
+	b->spool = spool;
+	b->backlog = backlog_new(&limits, &env, NULL, 0);
+}
+
 int backup_backlog_sync(struct backup_backlog *b, struct snap_err err)
 {
 	if (b->error == 0) {
@@ -87,12 +149,13 @@ int backup_backlog_sync(struct backup_backlog *b, struct snap_err err)
 
 void backup_backlog_fini(struct backup_backlog *b, bool keep)
 {
+	backlog_free(b->backlog);
+	free(b->starts);
 	if (b->files.dir.path == NULL) {
-		return; /* it was never opened */
+		return; /* it was never opened, or there is a spool */
 	}
 	if (!keep) {
 		remove_new(b);
 	}
-	backlog_free(b->backlog);
 	chunk_files_fini(&b->files);
 }

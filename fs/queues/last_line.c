@@ -228,16 +228,11 @@ static void line_begin(struct queue_handle *h, const struct tail_action *action,
 
 /* --- close(2) ------------------------------------------------------------------------------- */
 
-/* If the queue is gone, the line would go to the one that has its name now. */
 static bool wants_whole_lines(struct queue_handle *h)
 {
-	struct queue_inode *q = h->inode;
 	struct core_queue_info info;
 
-	return (queue_inode_info(h->fs, q, &info) ||
-		       core_queue_find(
-			       h->fs->o.core, (struct core_name){q->name, q->name_len}, &info)) &&
-	       info.attr.whole_lines;
+	return queue_of_last_line(h, &info) && info.attr.whole_lines;
 }
 
 /* If the writer is unknown, any process may be the writer. */

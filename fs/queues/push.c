@@ -126,12 +126,34 @@ const char *queue_writer_text(const struct queue_handle *h, char *text)
 	return text;
 }
 
+bool queue_of_last_line(struct queue_handle *h, struct core_queue_info *ret_info)
+{
+	struct queue_inode *q = h->inode;
+
+	return queue_inode_info(h->fs, q, ret_info) ||
+	       core_queue_find(h->fs->o.core, (struct core_name){q->name, q->name_len}, ret_info);
+}
+
+static void count_dropped_line(struct queue_handle *h)
+{
+	struct core_queue_info info;
+
+	if (queue_of_last_line(h, &info)) {
+		core_queue_count_dropped_line(h->fs->o.core, info.queue);
+	}
+}
+
 /* The log does not get the text, which may be private. */
 struct tail_action queue_tail_step(struct queue_handle *h, const struct tail_event *e)
 {
+	const bool had_text = h->tail.len > 0;
 	const struct tail_action action = tail_step(&h->tail, e);
 	char who[QUEUE_WRITER_TEXT_MAX];
 
+	/* After a failed close, another process may still complete the text. */
+	if (e->whole_lines && had_text && h->tail.len == 0) {
+		count_dropped_line(h);
+	}
 	if (action.kind == TAIL_DROP && !e->whole_lines) {
 		guess_count(GUESS_LAST_LINE_CUT);
 	}

@@ -340,6 +340,8 @@ struct core_push queue_target_push(
 void queue_note_commit(struct fs *fs, uint64_t began_ms);
 /* tail_step(), which also logs a text that is dropped. */
 struct tail_action queue_tail_step(struct queue_handle *h, const struct tail_event *e);
+/* The queue that would get the tail: if the open one is gone, the one that has its name now. */
+bool queue_of_last_line(struct queue_handle *h, struct core_queue_info *ret_info);
 
 #define QUEUE_WRITER_TEXT_MAX                                                                      \
 	(TRACE_NAME_BYTES(QUEUE_FILE_NAME_MAX) + TRACE_NAME_BYTES(CORE_COMMAND_MAX) + 32)

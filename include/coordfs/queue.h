@@ -53,6 +53,7 @@ struct core_queue_info {
 	uint64_t retrying;      /* messages, here or there, that have failed and wait for a retry */
 	uint64_t retried;       /* such waits that have ended since this node started */
 	uint64_t died;          /* messages that have ever become dead letters */
+	uint64_t dropped_lines; /* that whole_lines has ever dropped */
 	uint64_t removed;       /* messages, here or there, that users have ever removed */
 	uint64_t paused_unix_ms; /* with attr.paused: since when */
 	uint64_t changed_unix_ms;
@@ -319,15 +320,24 @@ struct core_queue_op *core_queue_create(struct core *c, struct core_name name,
 /* The same, not exclusive, with the name, owner, mode and bearer of a push. */
 struct core_queue_op *core_queue_create_for(
 	struct core *c, const struct core_push *push, core_queue_fn *done, void *arg);
-/* Remove the queue `name` only if its number is still `queue`; 0: whichever queue has the name. */
+/* Remove the queue `name` only if its number is still `queue`; 0: whichever queue has the name.
+ * ST_DENIED: the queue is protected. */
 struct core_queue_op *core_queue_remove(
 	struct core *c, struct core_name name, uint64_t queue, core_queue_fn *done, void *arg);
-/* `queue`: as in core_queue_remove(). ST_EXISTS: the new name is taken. */
+/* The same, also for a protected queue. */
+struct core_queue_op *core_queue_delete(
+	struct core *c, struct core_name name, uint64_t queue, core_queue_fn *done, void *arg);
+/* `queue`: as in core_queue_remove(). ST_EXISTS: the new name is taken. ST_DENIED: the queue is
+ * protected. */
 struct core_queue_op *core_queue_rename(struct core *c, struct core_name name, uint64_t queue,
 	struct core_name to, core_queue_fn *done, void *arg);
 /* mask: of enum core_queue_attr_bit. */
 struct core_queue_op *core_queue_set_attr(struct core *c, uint64_t queue,
 	const struct core_queue_attr *attr, uint32_t mask, core_queue_fn *done, void *arg);
+
+/* Count a line that the setting whole_lines has dropped. Nothing is counted if the cluster cannot
+ * be reached, or while a member is too old for it. */
+void core_queue_count_dropped_line(struct core *c, uint64_t queue);
 
 #define CORE_MOVE_MAX 4096u                   /* messages that one operation removes or requeues */
 #define CORE_MOVE_DROPPED (UINT64_C(1) << 32) /* only for requeues in old logs */

@@ -42,7 +42,9 @@
 	ROW(KEEP_RESULTS, 4096, "keep_results", uint64_t, keep_results_ms, RANGE_SECONDS, 0, WIRE_FORMAT_RESULTS, FIELDS(47, 47), \
 		"how long a job that is done is kept, with its result; 0: not at all") \
 	ROW(RATE, 8192, "rate", uint64_t, rate, RANGE_RATE, 0, WIRE_FORMAT_RATE, FIELDS(48, 48), \
-		"the most jobs that are handed out, such as 5/s, 100/m or 1000/h; 0: no limit")
+		"the most jobs that are handed out, such as 5/s, 100/m or 1000/h; 0: no limit") \
+	ROW(PROTECT, 16384, "protect", bool, protect, RANGE_FLAG, 0, WIRE_FORMAT_PROTECT, FIELDS(310, 310), \
+		"the queue cannot be removed, renamed or replaced through the tree")
 /* clang-format on */
 
 #define QUEUE_SETTING_MEMBER(id, bit, name, type, member, ...) type member;

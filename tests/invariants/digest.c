@@ -181,6 +181,7 @@ static void add_queue(uint64_t *h, const struct queue *q, bool thin)
 	QUEUE_SETTINGS(ADD_SETTING)
 	add(h, q->paused_unix_ms);
 	add(h, q->n_died);
+	add(h, q->n_dropped_lines);
 	add(h, q->n_removed);
 	add(h, thin ? 0 : q->removals.known_from);
 	add(h, thin ? 0 : q->removals.first_id);

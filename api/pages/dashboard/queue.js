@@ -49,6 +49,7 @@ function showOverview(q, past) {
 	if (failed) series.splice(1, 0, {kind: 'retried', label: 'failed, to be retried', samples: failed.map((/** @type {number} */ n, /** @type {number} */ i) => Math.max(0, n - died[i]))});
 	show('queue-overview', el('div', {class: 'charts'}, barChart(series, past), axesChart([...depths, q.depth], past, 'Queued jobs')),
 		facts([['Done since this node started', number(q.done)], ['Died since the queue was made', number(q.died)],
+			['Lines dropped for lack of a newline', q.dropped_lines > 0 && number(q.dropped_lines)], ['Protected', q.protect && 'yes'],
 			['Attempts', q.max_deliveries ? number(q.max_deliveries) : 'any number'],
 			['Backoff', q.backoff_ms ? `${q.backoff_ms / 1000} s` : 'none'], ['Timeout', q.timeout_ms ? `${q.timeout_ms / 1000} s` : 'none'],
 			['Rate', q.rate !== '0' && q.rate], ['Results are kept for', q.keep_results_ms > 0 && exactSpan(q.keep_results_ms)]]));

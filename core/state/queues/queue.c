@@ -92,6 +92,7 @@ static struct queue *make(
 	}
 	q = queue_new(s, name->data, name->len, ++s->queues_created, attr);
 	s->payer = payer;
+	q->paused_unix_ms = attr->paused ? s->unix_ms : 0;
 	if (queue_name_is_delayed(name->data, name->len)) {
 		(void)queue_link_delayed(s, q); /* only made beside its queue */
 	}
@@ -157,6 +158,16 @@ static struct queue *find_meant(struct state *s, const ProtobufCBinaryData *name
 	return q != NULL && serial != 0 && q->serial != serial ? NULL : q;
 }
 
+/* A queue protects its dead letters too, and protected dead letters keep their queue. */
+static bool is_protected(const struct state *s, const struct queue *q)
+{
+	const struct queue *of = queue_find(s, q->name, strcspn(q->name, "@"));
+	const struct queue *dead = queue_dead_letters(s, q);
+
+	return q->attr.protect || (of != NULL && of->attr.protect) ||
+	       (dead != NULL && dead->attr.protect);
+}
+
 static enum status remove_queue(struct state *s, const Wire__QueueRemove *cmd)
 {
 	struct queue *q = find_meant(s, &cmd->name, cmd->queue);
@@ -164,6 +175,9 @@ static enum status remove_queue(struct state *s, const Wire__QueueRemove *cmd)
 
 	if (q == NULL) {
 		return ST_NOT_FOUND;
+	}
+	if (is_protected(s, q) && !cmd->despite_protect) {
+		return ST_DENIED;
 	}
 	if (queue_is_dead_letters(q)) {
 		removals_add_dead(s, q);
@@ -206,6 +220,9 @@ static enum status rename_queue(struct state *s, const Wire__QueueRename *cmd)
 	}
 	if (other != NULL) {
 		return other == q ? ST_OK : ST_EXISTS;
+	}
+	if (is_protected(s, q)) {
+		return ST_DENIED;
 	}
 	if (queue_is_dead_letters(q)) {
 		removals_add_dead(s, q);
@@ -303,8 +320,8 @@ static bool has_room(const struct queue *q, const Wire__QueuePush *cmd)
 
 	/* An empty queue takes any push, or one of more than max_depth messages could never
 	 * succeed. */
-	return most == 0 || depth == 0 || cmd->last || depth + count_of(cmd) <= most ||
-	       (cmd->beyond && depth < most);
+	return most == 0 || depth == 0 || cmd->last || cmd->restore != NULL ||
+	       depth + count_of(cmd) <= most || (cmd->beyond && depth < most);
 }
 
 static struct core_bytes key_of(const Wire__QueuePush *cmd)
@@ -347,7 +364,7 @@ static enum status push_refusal(
 	if (count_of(cmd) > CORE_PUSH_MESSAGES_MAX || bytes_of(cmd) > CORE_MESSAGE_MAX) {
 		return ST_TOO_BIG;
 	}
-	if (!is_allowed(q, cmd)) {
+	if (!is_allowed(q, cmd) || (cmd->restore != NULL && !restored_jobs_are_valid(cmd))) {
 		return ST_DENIED;
 	}
 	if (q != NULL && label_of_key(q, key_of(cmd)) != NULL) {
@@ -391,14 +408,20 @@ uint64_t queue_transfer(
 	return moved.id;
 }
 
-/* The i-th message of a push. If the messages are in the store, they are the parts of `thing`. */
-static struct message message_of(
-	const Wire__QueuePush *cmd, const struct stored_thing *thing, size_t i)
+uint64_t queue_append_pushed(struct state *s, struct queue *q, const Wire__QueuePush *cmd,
+	const struct stored_thing *thing, size_t i, uint32_t deliveries)
 {
+	struct message m = {.id = next_id(s), .deliveries = deliveries};
+
 	if (cmd->n_stored > 0) {
-		return (struct message){.len = cmd->stored[i], .stored = {*thing, (uint32_t)i}};
+		m.len = cmd->stored[i];
+		m.stored = (struct stored){*thing, (uint32_t)i};
+	} else {
+		m.data = cmd->messages[i].data;
+		m.len = cmd->messages[i].len;
 	}
-	return (struct message){.data = cmd->messages[i].data, .len = cmd->messages[i].len};
+	append(s, q, &m);
+	return m.id;
 }
 
 static enum status push(struct state *s, const Wire__QueuePush *cmd,
@@ -427,20 +450,22 @@ static enum status push(struct state *s, const Wire__QueuePush *cmd,
 	} else if (st == ST_EXISTS) {
 		*ret_id = label_of_key(q, key_of(cmd))->public_id;
 	}
+	if (st == ST_OK && cmd->restore != NULL) {
+		QUEUE_SETTINGS_COPY(&attr, cmd->restore->settings);
+		q = q != NULL ? q : make(s, &cmd->name, &attr);
+		*ret_id = restored_jobs_add(s, q, cmd, thing);
+		return ST_OK;
+	}
 	if (st != ST_OK || e.n == 0) {
 		return st;
 	}
 	q = q != NULL ? q : make(s, &cmd->name, &attr);
-	e.id = next_id(s);
+	e.id = (s->index << QUEUE_ID_SHIFT) + s->n_pushed;
 	removals_widen(s, q, e.id, e.id + e.n - 1);
 	e.queue = q = delay.delay_ms != 0 ? queue_beside(s, q, CORE_QUEUE_DELAYED) : q;
 	for (size_t i = 0; i < e.n; i++) {
-		struct message m = message_of(cmd, thing, i);
-
-		m.id = i == 0 ? e.id : next_id(s);
-		append(s, q, &m);
+		delay.id = queue_append_pushed(s, q, cmd, thing, i, 0);
 		if (delay.delay_ms != 0) {
-			delay.id = m.id;
 			retry_set(q, &delay);
 		}
 	}
@@ -463,10 +488,25 @@ static enum status push_once(struct state *s, const Wire__Command *cmd, uint64_t
 	}
 	st = push(
 		s, cmd->queue_push, &(struct stored_thing){cmd->incarnation, cmd->stored}, ret_id);
-	if (st == ST_OK || st == ST_EXISTS) {
+	/* A restore that has found the bytes of no job may find them at its next try. */
+	if ((st == ST_OK || st == ST_EXISTS) &&
+		(cmd->queue_push->restore == NULL || count_of(cmd->queue_push) > 0)) {
 		push_key_add(s, *ret_id);
 	}
 	return st;
+}
+
+static enum status count_dropped_line(struct state *s, const Wire__QueuePush *cmd)
+{
+	struct queue *q = queue_of_serial(s, cmd->queue);
+
+	if (q == NULL) {
+		return ST_NOT_FOUND;
+	}
+	queue_touch(s, q);
+	q->n_dropped_lines++;
+	tell_of(s, q, QUEUE_CHANGED);
+	return ST_OK;
 }
 
 /* --- done with ---------------------------------------------------------------------------- */
@@ -655,6 +695,10 @@ static enum status fail(struct state *s, const Wire__QueueFail *cmd)
 
 static enum status dispatch(struct state *s, const Wire__Command *cmd, uint64_t *ret_token)
 {
+	if (cmd->op_case == WIRE__COMMAND__OP_QUEUE_PUSH && cmd->queue_push->line_dropped &&
+		cmd->format >= WIRE_FORMAT_DROPPED_LINES) {
+		return count_dropped_line(s, cmd->queue_push);
+	}
 	if (cmd->op_case == WIRE__COMMAND__OP_QUEUE_PUSH) {
 		return push_once(s, cmd, ret_token);
 	}

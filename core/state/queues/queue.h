@@ -56,7 +56,8 @@
 #define QUEUE_NAME_MAX (CORE_NAME_MAX + sizeof CORE_QUEUE_DELAYED - 1)
 /* Overhead of a message that counts against the quota of the store. */
 #define QUEUE_MESSAGE_OVERHEAD 32u
-#define QUEUE_LABEL_OVERHEAD 200u /* the same for a label, without its texts */
+#define QUEUE_LABEL_OVERHEAD 200u              /* the same for a label, without its texts */
+#define RESTORED_KEY_TAKEN (UINT64_C(1) << 32) /* see QueueRestore in wire.proto */
 #define QUEUE_CHUNK_MESSAGES 256u
 #define QUEUE_CHUNK_BYTES (64u << 10)
 
@@ -194,6 +195,7 @@ struct queue {
 	uint64_t n_keys;      /* in labels_by_key */
 	uint64_t label_bytes; /* what the labels count against the quota */
 	uint64_t n_died; /* messages moved to the dead letters; older releases do not count them */
+	uint64_t n_dropped_lines; /* by the setting whole_lines */
 	uint64_t n_removed; /* messages that users have removed; older releases do not count them */
 	struct removals removals; /* also for NAME@delayed and NAME@dead; none in a thin state */
 	struct finished_jobs finished;

@@ -30,6 +30,7 @@ void queue_from_wire(struct state *s, struct queue *q, const Wire__SnapQueue *w)
 	q->changed_unix_ms = w->changed_unix_ms;
 	q->paused_unix_ms = w->paused_unix_ms;
 	q->n_died = w->died;
+	q->n_dropped_lines = w->dropped_lines;
 	q->gives_until_ms = w->gives_until_ms;
 	q->finished.expired_id = w->expired_id;
 	q->finished.shed_id = w->shed_id;

@@ -39,6 +39,7 @@ void queue_to_wire(
 	QUEUE_SETTINGS_COPY(w, &q->attr);
 	w->paused_unix_ms = q->paused_unix_ms;
 	w->died = q->n_died;
+	w->dropped_lines = q->n_dropped_lines;
 	w->gives_until_ms = q->gives_until_ms;
 	w->removed = q->n_removed;
 	w->uid = q->attr.uid;

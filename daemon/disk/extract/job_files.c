@@ -117,6 +117,11 @@ static void write_queue(struct extraction *x, int dir, const struct queue *q)
 	if (rc < 0) {
 		output_failed(x, PATH_OF(files.name), rc);
 	}
+	if (q->of != NULL) {
+		x->note(PATH_OF(files.name),
+			"this file lacks the times of its jobs, so they would "
+			"run at once: 'coordctl queue restore' keeps the times");
+	}
 	if (files.n_in_redis > 0) {
 		x->note(PATH_OF(files.name),
 			FORMAT(64, "%" PRIu64 " %s in Redis", files.n_in_redis,

@@ -7,7 +7,7 @@ WORKERS = ("file", "socket", "url", "http", "lease")
 
 # A value for each setting. None of them may change the fate of a job that is running.
 SETTINGS = dict(max_deliveries=1, timeout=3600, max_depth=100000, keep_taken=False, backoff=0.3, max_backoff=1,
-                paused=True, free_key=True, whole_lines=True, keep_results=3600, rate="1000/s")
+                paused=True, free_key=True, whole_lines=True, keep_results=3600, rate="1000/s", protect=True)
 
 # What becomes of a job with one delivery, for each of WORKERS. A job that is waiting has no failure.
 FATES = dict(

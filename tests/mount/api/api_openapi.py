@@ -22,6 +22,8 @@ UNSEEN = {
     ("/queue/remove", "409"),
     ("/queue/requeue", "409"),
     ("/queue/skip", "409"),
+    ("/queue/restore", "409"),
+    ("/queue/restore", "507"),
     ("/queue/show", "409"),
     ("/queue/wait", "409"),
     ("/queue/results", "409"),

@@ -15,7 +15,7 @@ reports+=(/lease/status)
 pages=(/openapi.json /docs /)
 posts+=(/token/create /token/revoke /queue/bury /queue/wait /queue/remove /queue/requeue /queue/skip /queue/workers
 	/queue/show /queue/results /queue/finished /queue/purge /writable)
-posts+=(/cache/replace /cache/hold /cache/renew /cache/release)
+posts+=(/queue/restore /cache/replace /cache/hold /cache/renew /cache/release)
 posts+=(/cache/remove /queue/delete /lock/read /lock/write /lease/end /log/level /token/create/http /token/revoke/old)
 operators=(/backup /token/list /debug) # paths for operators, besides /members
 
@@ -72,6 +72,7 @@ good_requests_are_answered_as_it_says() {
 		["POST", "/log/level", 403, "{}"]
 		["POST", "/backup/failed", 403]
 		["POST", "/backup/saved", 403]
+		["POST", "/queue/restore", 403, "{\"queue_name\":\"q\",\"part\":\"\"}"]
 		["GET", "/token/list", 403]
 		["POST", "/token/create", 403, "{}"]
 		["POST", "/token/create/http", 403, "{}"]
@@ -185,6 +186,9 @@ operators_show_it() {
 		each POST 409 '{"name":"farm"}' "$token" /token/create{,/http}
 		each POST 400 '{"name":"a farm"}' "$token" /token/create /token/revoke
 		each POST 200 '' "$token" /backup/saved /backup/failed
+		each POST 200 '{"queue_name":"restored","part":"IgNApAM="}' "$token" /queue/restore
+		each POST 404 '{"queue_name":"none","part":"GAEiAA=="}' "$token" /queue/restore
+		each POST 400 '{"queue_name":"restored","part":"AAAA"}' "$token" /queue/restore
 		each POST 409 '' "$token" /salvage
 		each GET 200 '' "$token" /backup /token/list /debug
 		each POST 200 '{"level":"info"}' "$token" /log/level
@@ -202,6 +206,7 @@ operators_show_it() {
 		each POST 503 '{"lock_id":"stuck"}' "$token" /lock/break
 		each POST 503 '{"name":"farm"}' "$token" /token/create{,/http} /token/revoke{,/old}
 		each POST 503 '' "$token" /backup/saved
+		each POST 503 '{"queue_name":"restored","part":"IgNApAM="}' "$token" /queue/restore
 		each GET 503 '' "$token" /backup /token/list
 		each POST 409 '' "$token" /restart
 	} | ask $((port + 18))

@@ -193,6 +193,7 @@ http_forbids_what_files_forbid() {
 	may no GET /backup ''
 	may no POST /backup/failed ''
 	may no POST /backup/saved ''
+	may no POST /queue/restore '{"queue_name":"open","part":"IgNApAM="}'
 	may no POST /token/create '{}'
 	may no POST /token/revoke '{"name":"farm"}'
 	may no POST /token/create/http '{}'

@@ -266,9 +266,35 @@ backups_become_ordinary_files() {
 	done
 }
 
+# Checks J40.
+queues_of_backups_join_a_running_cluster() {
+	local archive name
+
+	start "$work/running" --id 1 --peers 1=127.0.0.1:7101
+	for archive in "${archives[@]}"; do
+		unpack "$archive"
+		for name in jobs late-failing; do
+			ctl queue restore "$work/saved/backup" "$name"
+		done
+		cmp <(jobs_from 2) "$tree/queues/jobs@peek"
+		expect_equal "waits dies" "$(cat "$tree"/queues/late-failing{,@dead}@peek | xargs)" "the job and the dead letter"
+		expect_equal 1 "$(attribute max_deliveries "$tree/queues/late-failing")" "max_deliveries"
+		if ! is_among "$archive" "$BEFORE_0_4"; then
+			ctl queue restore "$work/saved/backup" late-delayed
+			ctl --json queue delayed late-delayed | jq -e --argjson due "$DUE" '[.messages[] | [.message, .due]] == [["later", $due]]'
+		fi
+		if ! is_among "$archive" "$BEFORE_0_5"; then
+			ctl queue restore "$work/saved/backup" late-leased
+			expect_equal job "$(ctl queue pop late-leased)" "the job of the lease"
+		fi
+		rm -f "$tree"/queues/*
+	done
+	stop
+}
+
 if [ "${1:-}" = save ]; then
 	archive=$2
 	run_cases an_archive_is_saved
 else
-	run_cases directories_open backups_are_restored backups_become_ordinary_files
+	run_cases directories_open backups_are_restored backups_become_ordinary_files queues_of_backups_join_a_running_cluster
 fi

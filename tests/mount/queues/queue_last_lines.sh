@@ -15,6 +15,8 @@ logs() { grep -c " WARN .*queue.$1 queue=\"$2\" " "$cluster/node1/coordd.log" ||
 
 has_logged() { [ "$(logs "$1" "$2")" = "$3" ]; } # EVENT NAME COUNT
 
+has_dropped() { jq -e --arg name "$2" --argjson n "$3" '.queues[] | select(.name == $name) | .dropped_lines == $n' "$(mnt "$1")/status/queues"; } # NODE NAME COUNT
+
 CLOSES_AND_FAILS='import sys
 with open(sys.argv[1], "w") as queue:
     queue.write("one\nhal")
@@ -40,6 +42,10 @@ under_whole_lines_text_without_a_newline_is_no_job() {
 	printf five | dd of="$file" oflag=direct status=none
 	has_jobs strict "one two three four five"
 	has_logged line_dropped strict 4
+	wait_until 5 has_dropped 3 strict 4
+	printf 'six\nhal' | expect_status 125 ctl_on 2 queue push strict
+	wait_until 5 has_dropped 3 strict 5
+	ctl queue list 2>&1 | grep -x 'coordctl: strict: whole_lines has dropped 5 lines without a newline'
 }
 
 # The writer's close seems to be the last one, but its child has the file too.
@@ -59,6 +65,7 @@ under_whole_lines_a_failed_close_cuts_no_line() {
 		child.communicate(b"\n")
 	PYTHON
 	has_jobs shared whole
+	has_dropped 1 shared 0
 }
 
 # Checks J3.

@@ -139,6 +139,30 @@ with_whole_lines_half_a_line_is_not_pushed() {
 	expect_equal "one two argument bytes last" "$(ctl queue run -n --line whole -- cat | xargs)" "jobs"
 }
 
+# Checks J38.
+with_whole_lines_a_file_is_pushed_whole_or_not_at_all() {
+	local list
+	in_new_dir
+	ctl queue set --whole-lines yes saved
+	for list in 'a\nb' '\xef\xbb\xbfa\r\nb' 'a\r\nb\r' 'a\rb' 'a'; do
+		printf %b "$list" >list
+		expect_status 125 ctl queue push saved <list 2>said
+		grep 'nothing is pushed: the last line of the file has no newline' said
+	done
+	printf 'a\0b\n' >list
+	expect_status 125 ctl queue push -0 saved <list
+	expect_equal 0 "$(queue_attribute 1 saved depth)" "jobs of the refused files"
+	for list in '' '\xef\xbb\xbf' 'a\n' '\xef\xbb\xbfb\r\n' 'c\rd\r'; do
+		printf %b "$list" >list
+		ctl queue push saved <list
+	done
+	ctl queue push other e f
+	ctl queue push saved <"$(queue 1 other@drain)"
+	printf g >list
+	ctl queue push other <list
+	expect_equal "a b c d e f g" "$(cat "$(queue 1 saved@peek)" "$(queue 1 other@peek)" | xargs)" "jobs"
+}
+
 output_and_errors_in_one_file_keep_their_order() {
 	local job='for i in $(seq 50); do echo "out $i"; echo "error $i" >&2; done; exit 3'
 	in_new_dir
@@ -381,6 +405,7 @@ run_cases \
 	a_pending_retry_is_waited_for \
 	a_message_on_its_way_at_a_kill_is_waited_for \
 	with_whole_lines_half_a_line_is_not_pushed \
+	with_whole_lines_a_file_is_pushed_whole_or_not_at_all \
 	output_and_errors_in_one_file_keep_their_order \
 	lines_of_a_job_are_written_whole \
 	a_job_whose_output_is_lost_has_failed \

@@ -142,8 +142,14 @@ those_of_queues_work() {
 	was_called resize dog.jpg
 	wait_until 10 prints "queue workers" images
 	stop
+	ctl queue push --delay 1h images next.jpg
+	example backup
 	example "queue delete"
 	wait_until 10 on 1 test ! -e /mnt/coord/queues/images
+	example "queue restore"
+	prints "queue delayed" next.jpg
+	example "queue delete"
+	on 1 rm coordfs.backup
 }
 
 # queue_repair.sh runs the same two commands on damaged disks.

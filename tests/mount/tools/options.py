@@ -38,7 +38,7 @@ RELEASED = {
     "coordctl queue run": ["once nonblock timeout delay dead ttl", "max-time grace line jobs"],
     "coordctl queue peek": ["count"],
     "coordctl queue wait": ["timeout"],
-    "coordctl queue set": ["max-deliveries timeout max-depth keep-taken", "backoff max-backoff"],
+    "coordctl queue set": ["max-deliveries timeout max-depth keep-taken", "backoff max-backoff paused"],
     "coordctl watch": ["current once"],
     "coordctl backup": ["dir"],
     "coordctl restore": ["dir listen"],

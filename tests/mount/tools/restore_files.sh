@@ -123,6 +123,7 @@ delayed_jobs_and_those_of_several_lines_are_kept_apart() {
 	back_up
 	ctl restore backup --to out 2>"$work/said"
 	grep 'jobs@whole.*queue push --whole' "$work/said"
+	grep 'jobs@delayed: this file lacks the times' "$work/said"
 	expect_equal "line line later" "$(cat out/queues/{"$name",jobs,jobs@delayed} | xargs)" "the lines"
 	expect_equal later "$(cat "out/$(sed -n 's/.*@delayed.*too long: see //p' "$work/said")")" "the delayed job of the long name"
 	cmp <(printf 'a\nb\nc\nd') <(cat out/queues/jobs@whole/*)

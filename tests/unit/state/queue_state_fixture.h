@@ -111,6 +111,7 @@ static inline void set_attr(
 	op.max_depth = a->max_depth;
 	op.forgets = a->forgets;
 	op.keep_results_ms = a->keep_results_ms;
+	op.protect = a->protect;
 	op.uid = a->uid;
 	op.gid = a->gid;
 	op.mode = a->mode;

@@ -327,6 +327,87 @@ static void remove_takes_the_messages_along(void **state)
 	assert_status(f, ST_NOT_FOUND);
 }
 
+/* The commands are those that a mount of any release sends. */
+static void a_protected_queue_and_its_dead_letters_stay(void **state)
+{
+	static const char *const names[] = {"q", "q@dead"};
+	struct state_fixture *f = *state;
+	Wire__QueueRemove op = WIRE__QUEUE_REMOVE__INIT;
+
+	op.name = bytes_of("q");
+	op.despite_protect = true;
+	for (size_t with = 0; with < ARRAY_SIZE(names); with++) {
+		Wire__Command cmd;
+
+		push(f, "q", "a");
+		push(f, "q@dead", "b");
+		set_attr(f, names[with], &(struct core_queue_attr){.protect = true},
+			CORE_QUEUE_SET_PROTECT);
+		for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
+			remove_queue(f, names[i]);
+			assert_int_equal(f->status, ST_DENIED);
+			rename_queue(f, names[i], "other");
+			assert_int_equal(f->status, ST_DENIED);
+			assert_int_equal(queue_named(f, names[i])->messages.depth, 1);
+		}
+		cmd = command_of(f, NODE);
+		cmd.op_case = WIRE__COMMAND__OP_QUEUE_REMOVE;
+		cmd.queue_remove = &op;
+		apply(f, &cmd);
+		assert_int_equal(state_n_queues(f->state), 0);
+	}
+}
+
+/* Restore two jobs to `name`; the first has the key "k". */
+static void restore_two(
+	struct state_fixture *f, const char *name, uint64_t first_due_ms, uint64_t second_due_ms)
+{
+	ProtobufCBinaryData messages[] = {bytes_of("a"), bytes_of("b")};
+	Wire__RestoredJob first = WIRE__RESTORED_JOB__INIT, second = WIRE__RESTORED_JOB__INIT;
+	Wire__RestoredJob *jobs[] = {&first, &second};
+	Wire__QueueSetAttr settings = WIRE__QUEUE_SET_ATTR__INIT;
+	Wire__QueueRestore restore = WIRE__QUEUE_RESTORE__INIT;
+	Wire__QueuePush op = WIRE__QUEUE_PUSH__INIT;
+	Wire__Command cmd = command_of(f, NODE);
+
+	first.key = bytes_of("k");
+	first.due_unix_ms = first_due_ms;
+	second.due_unix_ms = second_due_ms;
+	settings.max_depth = 1;
+	restore.settings = &settings;
+	restore.jobs = jobs;
+	op.name = bytes_of(name);
+	op.messages = messages;
+	op.n_messages = restore.n_jobs = 2;
+	op.restore = &restore;
+	cmd.format = WIRE_FORMAT_RESTORED_JOBS;
+	cmd.op_case = WIRE__COMMAND__OP_QUEUE_PUSH;
+	cmd.queue_push = &op;
+	apply(f, &cmd);
+}
+
+static void restored_jobs_go_to_one_place_and_take_no_key_twice(void **state)
+{
+	struct state_fixture *f = *state;
+
+	restore_two(f, "q", 0, 5);
+	assert_int_equal(f->status, ST_DENIED);
+	restore_two(f, "q@dead", 0, 0);
+	assert_int_equal(f->status, ST_NOT_FOUND);
+	assert_int_equal(state_n_queues(f->state), 0);
+	restore_two(f, "q", 5, 6);
+	assert_int_equal(f->token, 2);
+	assert_int_equal(queue_named(f, "q")->attr.max_depth, 1);
+	assert_int_equal(queue_named(f, "q@delayed")->messages.depth, 2);
+	restore_two(f, "q", 0, 0);
+	assert_int_equal(f->token, 1 + RESTORED_KEY_TAKEN);
+	assert_int_equal(queue_named(f, "q")->messages.depth, 1);
+	restore_two(f, "q@dead", 5, 6);
+	assert_int_equal(f->status, ST_DENIED);
+	restore_two(f, "q@dead", 0, 0);
+	assert_int_equal(f->token, 2);
+}
+
 static void attributes_are_set_one_by_one(void **state)
 {
 	struct state_fixture *f = *state;
@@ -674,6 +755,8 @@ int main(void)
 		unit_test_with_state(create_finds_what_is_there_unless_it_must_not_be),
 		unit_test_with_state(rename_replaces_nothing),
 		unit_test_with_state(remove_takes_the_messages_along),
+		unit_test_with_state(a_protected_queue_and_its_dead_letters_stay),
+		unit_test_with_state(restored_jobs_go_to_one_place_and_take_no_key_twice),
 		unit_test_with_state(attributes_are_set_one_by_one),
 		cmocka_unit_test(queues_are_limited),
 		unit_test_with_state(an_acknowledged_message_is_gone),

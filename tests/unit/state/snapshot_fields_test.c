@@ -117,6 +117,7 @@ static const struct field_rule rules[] = {
 	{"Command.bearer .leased_by LockAcquire.shared .test .delegate .once .symlink .key .dead "
 	 ".directory",
 		.one_in = 4},
+	{"QueuePush.restore .line_dropped .protect", .one_in = 8},
 	{".returned .released .told .from_name .token .epoch .upon .put_off", .one_in = 8},
 	{"ValueCreate.hidden .maker_session .max_depth .paused .client .what", .one_in = 4},
 	{"SessionOpen.node", 1, NODES},

@@ -96,11 +96,15 @@ values_that_were_removed_by_mistake_come_back_from_a_backup() {
 	morning
 	limit=$(at "$server" cat /etc/app/limit)
 	at "$server" sh -c 'find /mnt/coord/cache/app -type f -exec sync {} +'
+	at "$server" coordctl queue push --delay 30d --unique ann reminders 'call Ann'
 	run "$server" backup
-	at "$(one_of "${CLIENTS[@]}")" rm -r /mnt/coord/cache/app
+	at "$(one_of "${CLIENTS[@]}")" rm -r /mnt/coord/cache/app /mnt/coord/queues/reminders
 	all_have loaded "$limit" "${MOUNTED[@]}"
 	run "$server" backup-check
 	run "$server" backup-copy
+	run "$server" backup-queue
+	[[ $(at "$server" coordctl queue delayed reminders) == *"call Ann"* ]]
+	at "$server" coordctl queue delete reminders
 	all_have loaded "$limit conf$limit" "${MOUNTED[@]}"
 	evening
 }
