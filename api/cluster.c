@@ -63,13 +63,16 @@ static void answer_change(struct core *c, struct http_request *r, unsigned statu
 {
 	struct json j;
 
-	if (error != 0) {
+	if (status != MHD_HTTP_OK) {
 		api_refuse(r, status >= 500 ? MHD_HTTP_SERVICE_UNAVAILABLE : status, "not_changed",
 			text);
 		return;
 	}
 	j = api_begin();
 	json_u64(&j, "id", id);
+	if (error == EINPROGRESS) {
+		json_bool(&j, "pending", true);
+	}
 	api_answer(r, &j);
 }
 

@@ -97,6 +97,7 @@ core_sources = files(
   'node/leader.c',
   'node/lease.c',
   'node/members.c',
+  'node/moves.c',
   'node/node.c',
   'node/operator.c',
   'node/rebuild.c',

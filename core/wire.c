@@ -487,6 +487,24 @@ static bool propose_valid(const Wire__Propose *w)
 	return true;
 }
 
+static bool address_valid(const char *addr)
+{
+	return addr[0] != '\0' && strlen(addr) < RAFT_ADDR_MAX;
+}
+
+static bool contact_valid(const Wire__Contact *w)
+{
+	for (size_t i = 0; i < w->n_moves; i++) {
+		const Wire__RaftServer *s = w->moves[i];
+
+		if (s->id == 0 || s->move == 0 || s->arrived > s->move || !address_valid(s->addr)) {
+			return false;
+		}
+	}
+	return address_valid(w->addr) && w->n_voters <= RAFT_VOTERS_MAX &&
+	       w->n_moves <= RAFT_SERVERS_MAX;
+}
+
 static bool member_change_valid(const Wire__MemberChange *w)
 {
 	size_t addr_len = strlen(w->addr);
@@ -632,8 +650,7 @@ static bool body_valid(const Wire__Frame *w)
 	case WIRE__FRAME__BODY_MEMBER_CHANGED:
 		return w->member_changed->error >= 0;
 	case WIRE__FRAME__BODY_CONTACT:
-		return w->contact->addr[0] != '\0' && strlen(w->contact->addr) < RAFT_ADDR_MAX &&
-		       w->contact->n_voters <= RAFT_VOTERS_MAX;
+		return contact_valid(w->contact);
 	case WIRE__FRAME__BODY_HEALTH:
 		return health_valid(w->health);
 	case WIRE__FRAME__BODY_LOCK_REVOKE:

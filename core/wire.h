@@ -102,6 +102,8 @@
 #define WIRE_FORMAT_RESTORED_JOBS 12u
 /* Of the count of lines that whole_lines has dropped. */
 #define WIRE_FORMAT_DROPPED_LINES 12u
+/* Of members that keep a copy of a moved member's directory out. No command has this format. */
+#define WIRE_FORMAT_MOVES 12u
 /* The newest format that this program reads. */
 #define WIRE_FORMAT_NEWEST 12u
 

@@ -481,6 +481,8 @@ const struct command commands[] = {
 		ctl_members_change, .any_name = true},
 	{"members demote", "NODE", "make a voter a learner",
 		ctl_members_change, .any_name = true},
+	{"members move", "NODE HOST:PORT", "give a node a new address, also without a majority",
+		ctl_members_move},
 	{"members remove", "NODE", "remove a node for good",
 		ctl_members_change, .any_name = true},
 	{"clients", "[PATTERN]", "list the client mounts, or those whose host name matches", ctl_clients},

@@ -146,6 +146,7 @@ int ctl_token_revoke(const struct ctl *ctl);
 int ctl_status(const struct ctl *ctl);
 int ctl_members(const struct ctl *ctl);
 int ctl_members_change(const struct ctl *ctl);
+int ctl_members_move(const struct ctl *ctl);
 int ctl_clients(const struct ctl *ctl);
 int ctl_restart(const struct ctl *ctl);
 int ctl_salvage(const struct ctl *ctl);

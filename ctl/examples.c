@@ -107,6 +107,7 @@ static const struct example {
 	{"members promote", "let the node n2 vote", "coordctl members promote n2"},
 	{"members demote", "take the vote from a node that is far away",
 		"coordctl members demote n2"},
+	{"members move", "give node 2 a new address", "coordctl members move 2 n5:7101"},
 	{"members remove", "remove a node whose machine is lost", "coordctl members remove n4"},
 	{"clients", "list the clients whose host names begin with w", "coordctl clients 'w*'"},
 	{"restart", "switch to the release that you have just installed", "coordctl restart"},

@@ -26,6 +26,7 @@ REASONS = {
     "a server fills it from the requests that it has accepted: token_uses_test.c": "TokenUses TokenUse",
     "made from the state of a backup, and compared with the restored queue: queue_restore.sh": "RestorePart",
     "a handshake, which its receiver checks and does not pass on": "ClientHello channel.Hello channel.Welcome",
+    "a part of a handshake: cluster/moves.sh checks the outcome": "channel.Move",
 }
 
 

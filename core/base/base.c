@@ -61,6 +61,13 @@ const struct raft_config *node_members(const struct node *n)
 	return n->o.client ? &n->link.members : raft_config(n->raft);
 }
 
+const char *member_address(const struct node *n, const struct raft_server *s)
+{
+	const struct raft_server *moved = raft_config_find(&n->moves, s->id);
+
+	return moved != NULL ? moved->addr : s->addr;
+}
+
 /* A learner that was never seen does not count: no older release can join by then. */
 static bool member_lacks(const struct node *n, const struct raft_server *member, uint32_t format)
 {

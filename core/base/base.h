@@ -69,11 +69,12 @@ struct node {
 	struct node_options o;
 	const struct env *env;
 	struct core_listener listener;
-	struct raft *raft;       /* owned; NULL on a client */
-	struct server_link link; /* of a client */
-	struct own_uses uses;    /* of a client */
-	struct rights *rights;   /* of a client's token; owned; NULL: no limits */
-	struct state *state;     /* owned */
+	struct raft *raft;        /* owned; NULL on a client */
+	struct raft_config moves; /* the members that have moved: core/node/moves.c */
+	struct server_link link;  /* of a client */
+	struct own_uses uses;     /* of a client */
+	struct rights *rights;    /* of a client's token; owned; NULL: no limits */
+	struct state *state;      /* owned */
 	uint64_t now_ms;
 	uint64_t unix_ms; /* of `clock` */
 	struct cluster_clock clock;
@@ -182,6 +183,8 @@ static inline uint64_t node_term(const struct node *n)
 
 /* The newest configuration that this node knows. */
 const struct raft_config *node_members(const struct node *n);
+/* Where to dial a member. This node may know of a move that the configuration lacks. Borrowed. */
+const char *member_address(const struct node *n, const struct raft_server *s);
 
 /* Is the lease live? Else this node grants, gives and takes nothing. */
 static inline bool node_lives(const struct node *n)

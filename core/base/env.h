@@ -38,6 +38,7 @@ enum peer_fault {
 	PEER_BREAKS_OFF,   /* the connection ends before an answer */
 	PEER_OTHER_SECRET, /* of the cluster */
 	PEER_NOT_ADMITTED,
+	PEER_EXPECTS_MOVE, /* this node has a new address, where no server has reached it yet */
 	PEER_OTHER_FORMAT,
 	PEER_TLS_POLICY, /* of this machine: it forbids what channels need */
 	PEER_NO_NODE,    /* it answers as no node does */
@@ -76,6 +77,9 @@ struct env {
 	/* Save the owner durably before returning 0. Called once for each founder of the cluster.
 	 * Negative errno: it could not be written. */
 	int (*save_owner)(void *ctx, const struct node_owner *owner);
+	/* Save the list durably before returning 0, in place of the last one (core/node/moves.c).
+	 * Negative errno: it could not be written. */
+	int (*save_moves)(void *ctx, const struct raft_config *moves);
 
 	/* --- snapshot files --- */
 	void (*snap_begin)(
@@ -110,7 +114,8 @@ struct env {
 	/* --- other nodes --- */
 	/* Send one whole frame (header and body), which is copied. It may get lost. */
 	void (*send)(void *ctx, uint64_t to, const void *frame, size_t len);
-	/* Keep streams to these servers and no others; the list may contain this node. */
+	/* Keep streams to these servers and no others; the list may contain this node. Several
+	 * may have the same address. */
 	void (*peers)(void *ctx, const struct raft_config *config);
 
 	/* For reports: for how long nothing has come from this server. UINT64_MAX: this node has no

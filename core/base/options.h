@@ -54,6 +54,7 @@ struct node_start {
 	struct raft_start raft;
 	const struct node_owner *owners; /* borrowed; as passed to env->save_owner() */
 	size_t n_owners;
+	const struct raft_config *moves; /* borrowed; as passed to env->save_moves(); may be NULL */
 	bool snapshot; /* env->snap_load() gives the state at raft.snapshot_index */
 	const struct backlog_found *chunk_files; /* borrowed */
 	size_t n_chunk_files;

@@ -7,11 +7,13 @@
  * hear them and could not answer, and without its answers they could not bring it
  * up to date. Therefore every node sends its address, on each stream and again from time to time.
  * A node that does not find the sender in its configuration keeps a stream to it for as long as
- * these messages come. If the sender was removed while it was away, the node tells it so.
+ * these messages come, also if an old member in its configuration has the same address: a stream
+ * names its receiver. If the sender was removed while it was away, the node tells it so.
  */
 #include <utlist.h>
 
 #include "core/node/internal.h"
+#include "core/raft/plant.h"
 #include "core/reports/reach.h"
 
 #define SAY_EVERY_MS 2000ul
@@ -63,12 +65,20 @@ void contacts_say(struct node *n, uint64_t to)
 {
 	const struct raft_server *self = raft_config_find(raft_config(n->raft), n->o.raft.id);
 	Wire__Contact contact = WIRE__CONTACT__INIT;
+	Wire__RaftServer move[RAFT_SERVERS_MAX], *moves[RAFT_SERVERS_MAX];
 	uint64_t voters[RAFT_VOTERS_MAX];
 
 	if (self == NULL || to == n->o.raft.id) {
 		return;
 	}
-	contact.addr = (char *)(uintptr_t)self->addr; /* packed, not written to */
+	contact.addr = (char *)(uintptr_t)member_address(n, self); /* packed, not written to */
+	for (size_t i = 0; i < n->moves.n; i++) {
+		moves[i] = &move[i];
+		raft_server_to_wire(&n->moves.servers[i], moves[i]);
+	}
+	contact.moves = moves;
+	contact.n_moves = n->moves.n;
+	contact.knows_moves = true;
 	contact.applied = raft_applied(n->raft);
 	contact.removed = was_removed(n, to);
 	contact.answers_probes = true;
@@ -77,18 +87,30 @@ void contacts_say(struct node *n, uint64_t to)
 	node_send_frame(n, to, WIRE_FRAME(CONTACT, contact, &contact));
 }
 
-/* Insert the contact in its place: a configuration is ordered by id. */
+void contacts_say_soon(struct node *n)
+{
+	n->own->say_ms = 0;
+}
+
 static void insert(struct raft_config *c, const struct contact *contact)
 {
-	size_t i = c->n;
+	struct raft_server s = {.id = contact->id};
 
-	c->servers = xrealloc(c->servers, (c->n + 1) * sizeof(*c->servers));
-	for (; i > 0 && c->servers[i - 1].id > contact->id; i--) {
-		c->servers[i] = c->servers[i - 1];
+	memcpy(s.addr, contact->addr, sizeof s.addr);
+	raft_config_insert(c, &s);
+}
+
+static void apply_moves(const struct node *n, struct raft_config *c)
+{
+	for (struct raft_server *s = c->servers; s < c->servers + c->n; s++) {
+		const struct raft_server *moved = raft_config_find(&n->moves, s->id);
+
+		if (moved != NULL) {
+			memcpy(s->addr, moved->addr, sizeof s->addr);
+			s->move = moved->move;
+			s->arrived = moved->arrived;
+		}
 	}
-	c->servers[i] = (struct raft_server){.id = contact->id};
-	memcpy(c->servers[i].addr, contact->addr, sizeof contact->addr);
-	c->n++;
 }
 
 static struct contact *find(struct node *n, uint64_t id)
@@ -105,8 +127,7 @@ static struct contact *add(struct node *n, uint64_t id)
 
 	c->id = id;
 	c->heard_ms = n->now_ms;
-	DL_PREPEND(
-		n->own->contacts, c); /* of several with one address, the newest gets the stream */
+	DL_APPEND(n->own->contacts, c);
 	return c;
 }
 
@@ -123,8 +144,7 @@ static void keep_removed(struct node *n, const struct raft_config *now)
 }
 
 /* Keep streams to the servers in force, to those that were so lately, and to others that we hear.
- * If a new server has the address of a removed one, it would get both streams, and each would
- * replace the other. */
+ */
 void contacts_keep_streams(struct node *n)
 {
 	struct raft_config all;
@@ -137,12 +157,19 @@ void contacts_keep_streams(struct node *n)
 	rc = raft_config_copy(&all, &n->own->streams);
 	ASSERT(rc == 0);
 	DL_FOREACH (n->own->contacts, c) {
-		if (raft_config_find(&all, c->id) == NULL && !raft_config_has_addr(&all, c->addr)) {
+		if (raft_config_find(&all, c->id) == NULL &&
+			!(PLANTED(PLANT_ONE_PER_ADDRESS) && raft_config_has_addr(&all, c->addr))) {
 			insert(&all, c);
 		}
 	}
+	apply_moves(n, &all);
 	n->env->peers(n->env->ctx, &all);
 	raft_config_fini(&all);
+}
+
+void node_list_peers(struct node *n)
+{
+	contacts_keep_streams(n);
 }
 
 void contacts_frame(struct node *n, uint64_t from, const Wire__Contact *w)
@@ -183,8 +210,9 @@ void contacts_tick(struct node *n)
 	struct contact *c, *tmp;
 	bool gone = false;
 
-	if (n->now_ms >= n->own->said_ms + SAY_EVERY_MS) {
-		n->own->said_ms = n->now_ms;
+	if (n->now_ms >= n->own->say_ms) {
+		n->own->say_ms = n->now_ms + SAY_EVERY_MS;
+		moves_save_again(n);
 		for (size_t i = 0; i < config->n; i++) {
 			contacts_say(n, config->servers[i].id);
 		}

@@ -163,6 +163,23 @@ struct member_request {
 	struct member_request *prev, *next;
 };
 
+/* --- moves ---------------------------------------------------------------------------------- */
+
+struct move_request {
+	uint64_t id;
+	uint64_t move;
+	uint64_t deadline_ms;
+	core_member_fn *done;
+	void *arg;
+	struct move_request *prev, *next;
+};
+
+struct moves {
+	struct move_request *requests; /* utlist; owned */
+	bool unsaved;                  /* the disk lacks a part of node->moves */
+	uint64_t older_node; /* the last sender of a Contact that knows no moves; 0: none */
+};
+
 /* --- contacts ------------------------------------------------------------------------------- */
 
 struct contact {
@@ -260,12 +277,13 @@ struct node_own {
 	uint64_t member_serial;   /* starts at random, so that answers to a former process match no
 				     request */
 	struct contact *contacts; /* utlist; owned */
+	struct moves moves;
 	struct raft_config streams; /* the configuration that streams were last kept for */
 	struct lag lag;
 	bool says_again;  /* announce again which formats this node can apply: members_upgraded() */
 	bool member_seen; /* this node has been a member */
 	struct owner *owners; /* uthash by id; owned */
-	uint64_t said_ms;     /* when our own address was last told */
+	uint64_t say_ms;      /* when our own address is told next */
 	struct health health;
 	struct takeover takeover;
 	bool stopped;
@@ -415,9 +433,20 @@ void admission_fini(struct node *n);
 void contacts_keep_streams(struct node *n);
 /* Send our address to this node. */
 void contacts_say(struct node *n, uint64_t to);
+/* Send it to all members at the next tick. */
+void contacts_say_soon(struct node *n);
 void contacts_frame(struct node *n, uint64_t from, const Wire__Contact *w);
 void contacts_tick(struct node *n);
 void contacts_fini(struct node *n);
+
+/* moves.c */
+void moves_start(struct node *n, const struct raft_config *saved);
+void moves_config_changed(struct node *n);
+void moves_frame(struct node *n, uint64_t from, const Wire__Contact *w);
+void moves_tick(struct node *n);
+/* Repeat a write of the moves that has failed. */
+void moves_save_again(struct node *n);
+void moves_fini(struct node *n);
 
 /* health.c */
 void health_tick(struct node *n);

@@ -80,17 +80,20 @@ static uint64_t next_free_id(const struct node *n)
 	return id + 1;
 }
 
-/* Find the node that has this address: asking twice gives the same id. */
-static uint64_t id_of_addr(const struct node *n, const char *addr)
+/* Count the members that are dialled at this address, and get the last of them. */
+static size_t members_at(
+	const struct node *n, const char *addr, const struct raft_server **ret_last)
 {
 	const struct raft_config *config = raft_config(n->raft);
+	size_t count = 0;
 
 	for (size_t i = 0; i < config->n; i++) {
-		if (strcmp(config->servers[i].addr, addr) == 0) {
-			return config->servers[i].id;
+		if (strcmp(member_address(n, &config->servers[i]), addr) == 0) {
+			*ret_last = &config->servers[i];
+			count++;
 		}
 	}
-	return 0;
+	return count;
 }
 
 /* Was the node a member once, and is none now? */
@@ -128,8 +131,8 @@ static struct member_name name_of(const struct node *n, uint64_t id)
 	struct member_name name;
 
 	(void)snprintf(name.text, sizeof name.text, "node %" PRIu64 " (%s%s%s)", id,
-		raft_config_find(raft_config(n->raft), id)->addr, has_host ? ", host " : "",
-		has_host ? trace_name(host, known, strlen(known)) : "");
+		member_address(n, raft_config_find(raft_config(n->raft), id)),
+		has_host ? ", host " : "", has_host ? trace_name(host, known, strlen(known)) : "");
 	return name;
 }
 
@@ -229,6 +232,34 @@ static int change_config(struct node *n, enum raft_change change, uint64_t id, c
 		n->raft, change, id, addr, packed, wire__raft_config__pack(&note, packed));
 }
 
+/* Answer a request to add an address that a member has. A repeated request gets the same number,
+ * but only that of a learner that has never run: a founder may have voted without a session. */
+static bool answers_for_address(struct node *n, struct member_request *r)
+{
+	char text[sizeof(struct member_name) + 128];
+	const struct raft_server *s = NULL;
+	const size_t count = members_at(n, r->addr, &s);
+
+	if (count == 0) {
+		return false;
+	}
+	r->id = count == 1 ? s->id : 0;
+	if (count > 1) {
+		answer(n, r, EPERM,
+			"several members have this address: first correct that with 'coordctl "
+			"members move'");
+	} else if (s->voter || state_member_uuid(n->state, s->id) != NULL) {
+		(void)snprintf(text, sizeof text,
+			"%s has this address; if it is lost, run 'coordctl members remove "
+			"%" PRIu64 "' first",
+			name_of(n, s->id).text, s->id);
+		answer(n, r, EEXIST, text);
+	} else {
+		answer(n, r, 0, "added before, and not yet seen");
+	}
+	return true;
+}
+
 static void make_change(struct node *n, struct member_request *r)
 {
 	char text[sizeof(struct member_name) + 128];
@@ -239,17 +270,7 @@ static void make_change(struct node *n, struct member_request *r)
 		if (raft_config_at(n->raft, raft_applied(n->raft)) != raft_config(n->raft)) {
 			return; /* the tick looks again */
 		}
-		r->id = id_of_addr(n, r->addr);
-		if (r->id != 0 && state_member_uuid(n->state, r->id) != NULL) {
-			(void)snprintf(text, sizeof text,
-				"%s has this address; if it is lost, run 'coordctl members remove "
-				"%" PRIu64 "' first",
-				name_of(n, r->id).text, r->id);
-			answer(n, r, EEXIST, text);
-			return;
-		}
-		if (r->id != 0) {
-			answer(n, r, 0, "added before, and not yet seen");
+		if (answers_for_address(n, r)) {
 			return;
 		}
 		r->id = next_free_id(n);
@@ -370,9 +391,11 @@ void core_change_member(struct core *c, enum core_member_change what, uint64_t i
 
 	if (node_of_core(c)->o.client) {
 		done(arg, EPERM, 0, "a client cannot change the members: ask a server");
-		return;
+	} else if (what == CORE_MEMBER_MOVE) {
+		node_move_member(node_of_core(c), id, addr, done, arg);
+	} else {
+		node_change_member(node_of_core(c), changes[what], id, addr, done, arg);
 	}
-	node_change_member(node_of_core(c), changes[what], id, addr, done, arg);
 }
 
 void members_frame(struct node *n, uint64_t from, const Wire__MemberChange *m)

@@ -126,6 +126,7 @@ static void on_role_changed(void *ctx)
 
 static void on_config_changed(void *ctx, const struct raft_config *config)
 {
+	moves_config_changed(ctx);
 	contacts_keep_streams(ctx);
 	feed_members_changed(ctx);
 }
@@ -253,6 +254,7 @@ static void receive(struct node *n, uint64_t from, const Wire__Frame *f)
 		members_answer_frame(n, from, f->member_changed);
 		break;
 	case WIRE__FRAME__BODY_CONTACT:
+		moves_frame(n, from, f->contact);
 		contacts_frame(n, from, f->contact);
 		break;
 	case WIRE__FRAME__BODY_SETTINGS:
@@ -409,6 +411,7 @@ static int start_raft(struct node *n, const struct node_start *start)
 	view_changed(n);
 	caches_restored(n);
 	news_begin(n, start->raft.config);
+	moves_start(n, start->moves);
 	contacts_keep_streams(n);
 	n->own->member_seen = self != NULL && (self->voter || start->snapshot);
 	return 0;
@@ -488,6 +491,7 @@ void node_free(struct node *n)
 	rebuild_fini(n);
 	members_fini(n);
 	contacts_fini(n);
+	moves_fini(n);
 	admission_fini(n);
 	takeover_fini(n);
 	news_fini(n);
@@ -559,6 +563,7 @@ void node_tick(struct node *n)
 	if (!n->o.client) {
 		takeover_keep_alive(n);
 		members_tick(n);
+		moves_tick(n);
 		contacts_tick(n);
 		clients_tick(n);
 		reach_tick(n);

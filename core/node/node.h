@@ -123,6 +123,17 @@ bool node_admits(struct node *n, uint64_t id, const uint8_t uuid[16]);
  * a sentence in `text`. id 0 with RAFT_ADD_LEARNER: the next free one, told in the answer. */
 void node_change_member(struct node *n, enum raft_change change, uint64_t id, const char *addr,
 	core_member_fn *done, void *arg);
+/* Give a member a new address, also without a majority. Answered once, as for CORE_MEMBER_MOVE; a
+ * refusal comes within the call. */
+void node_move_member(
+	struct node *n, uint64_t id, const char *addr, core_member_fn *done, void *arg);
+/* A handshake has told of the last move of this node or of the peer. `dialled_there`: it is this
+ * node's, and the peer has reached this process at that address. Returns the last move after which
+ * this directory has arrived, which is durable. If another directory of this node has arrived,
+ * env->condemn and env->fatal are called. */
+uint64_t node_told_move(struct node *n, const struct raft_server *told, bool dialled_there);
+/* Call env->peers again, for an env that could not open streams during node_new(). */
+void node_list_peers(struct node *n);
 
 /* End cleanly: refuse new operations, end the session in the log, hand leadership over; then call
  * env->stopped, after `max_ms` at the latest. */
@@ -164,6 +175,8 @@ uint64_t node_lease_end(const struct node *n);
 const struct raft *node_raft(const struct node *n); /* NULL on a client */
 /* The newest configuration that this node knows; on a client, what its server has said. */
 const struct raft_config *node_members(const struct node *n);
+/* Where to dial a member. This node may know of a move that the configuration lacks. Borrowed. */
+const char *member_address(const struct node *n, const struct raft_server *s);
 const struct state *node_state(const struct node *n);
 /* Does main memory lack values that were changed here? */
 bool node_has_unsaved_values(const struct node *n);

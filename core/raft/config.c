@@ -82,6 +82,44 @@ const struct raft_server *raft_config_find(const struct raft_config *c, uint64_t
 	return NULL;
 }
 
+void raft_config_insert(struct raft_config *c, const struct raft_server *s)
+{
+	size_t i = c->n++;
+
+	c->servers = xrealloc(c->servers, c->n * sizeof *s);
+	for (; i > 0 && c->servers[i - 1].id > s->id; i--) {
+		c->servers[i] = c->servers[i - 1];
+	}
+	c->servers[i] = *s;
+}
+
+void raft_server_to_wire(const struct raft_server *s, Wire__RaftServer *ret_w)
+{
+	wire__raft_server__init(ret_w);
+	ret_w->id = s->id;
+	ret_w->voter = s->voter;
+	ret_w->demoted = s->demoted;
+	ret_w->addr = (char *)(uintptr_t)s->addr; /* packed, not written to */
+	ret_w->move = s->move;
+	ret_w->arrived = s->arrived;
+}
+
+int raft_server_from_wire(const Wire__RaftServer *w, struct raft_server *ret_s)
+{
+	const size_t len = strlen(w->addr);
+
+	if (len >= RAFT_ADDR_MAX) {
+		return -EBADMSG;
+	}
+	*ret_s = (struct raft_server){.id = w->id,
+		.voter = w->voter,
+		.demoted = w->demoted,
+		.move = w->move,
+		.arrived = w->arrived};
+	memcpy(ret_s->addr, w->addr, len);
+	return 0;
+}
+
 void raft_config_encode(const struct raft_config *c, uint8_t **ret_data, size_t *ret_len)
 {
 	Wire__RaftServer server[RAFT_SERVERS_MAX];
@@ -90,11 +128,7 @@ void raft_config_encode(const struct raft_config *c, uint8_t **ret_data, size_t 
 
 	ASSERT(c->n <= RAFT_SERVERS_MAX);
 	for (size_t i = 0; i < c->n; i++) {
-		wire__raft_server__init(&server[i]);
-		server[i].id = c->servers[i].id;
-		server[i].voter = c->servers[i].voter;
-		server[i].demoted = c->servers[i].demoted;
-		server[i].addr = c->servers[i].addr;
+		raft_server_to_wire(&c->servers[i], &server[i]);
 		servers[i] = &server[i];
 	}
 	config.n_servers = c->n;
@@ -115,16 +149,10 @@ static int config_from_wire(const Wire__RaftConfig *w, struct raft_config *ret_c
 	}
 	c.servers = xcalloc(c.n, sizeof c.servers[0]);
 	for (size_t i = 0; i < c.n; i++) {
-		size_t len = strlen(w->servers[i]->addr);
-
-		if (len >= RAFT_ADDR_MAX) {
+		if (raft_server_from_wire(w->servers[i], &c.servers[i]) < 0) {
 			raft_config_fini(&c);
 			return -EBADMSG;
 		}
-		c.servers[i].id = w->servers[i]->id;
-		c.servers[i].voter = w->servers[i]->voter;
-		c.servers[i].demoted = w->servers[i]->demoted;
-		memcpy(c.servers[i].addr, w->servers[i]->addr, len);
 	}
 	if (config_normalize(&c) < 0) {
 		raft_config_fini(&c);

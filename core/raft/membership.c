@@ -215,15 +215,9 @@ static void append_config(
 	raft_append_entry(r, e);
 }
 
-int raft_change_config(struct raft *r, enum raft_change what, uint64_t id, const char *addr)
+/* Copy the configuration in force, if this server may change it now. */
+static int begin_change(const struct raft *r, struct raft_config *ret_config)
 {
-	return raft_change_config_with(r, what, id, addr, NULL, 0);
-}
-
-int raft_change_config_with(struct raft *r, enum raft_change what, uint64_t id, const char *addr,
-	const void *note, size_t note_len)
-{
-	struct raft_config c;
 	int rc;
 
 	if (r->role != RAFT_LEADER || r->transfer_to != 0) {
@@ -235,8 +229,46 @@ int raft_change_config_with(struct raft *r, enum raft_change what, uint64_t id, 
 		(r->commit < r->term_start && !PLANTED(PLANT_CONFIG_EARLY))) {
 		return -EBUSY;
 	}
-	rc = raft_config_copy(raft_config(r), &c);
+	rc = raft_config_copy(raft_config(r), ret_config);
 	ASSERT(rc == 0);
+	return 0;
+}
+
+int raft_record_move(struct raft *r, const struct raft_server *moved)
+{
+	struct raft_config c;
+	int rc = begin_change(r, &c);
+
+	if (rc < 0) {
+		return rc;
+	}
+	rc = -ENOENT;
+	for (struct raft_server *s = c.servers; s < c.servers + c.n; s++) {
+		if (s->id == moved->id) {
+			memcpy(s->addr, moved->addr, sizeof s->addr);
+			s->move = moved->move;
+			append_config(r, &c, NULL, 0);
+			rc = 0;
+		}
+	}
+	raft_config_fini(&c);
+	return rc;
+}
+
+int raft_change_config(struct raft *r, enum raft_change what, uint64_t id, const char *addr)
+{
+	return raft_change_config_with(r, what, id, addr, NULL, 0);
+}
+
+int raft_change_config_with(struct raft *r, enum raft_change what, uint64_t id, const char *addr,
+	const void *note, size_t note_len)
+{
+	struct raft_config c;
+	int rc = begin_change(r, &c);
+
+	if (rc < 0) {
+		return rc;
+	}
 	rc = change(r, &c, what, id, addr);
 	if (rc == 0) {
 		append_config(r, &c, note, note_len);

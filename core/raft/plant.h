@@ -19,6 +19,7 @@ enum raft_plant {
 	PLANT_DOUBLE_VOTE,       /* a server votes more than once in a term */
 	PLANT_CONFIG_EARLY,      /* membership changes before this term has a committed entry */
 	PLANT_READ_TAKES_ROUND,  /* ReadIndex is confirmed by a round that began before it */
+	PLANT_ONE_PER_ADDRESS, /* no stream to a sender at another member's address (contacts.c) */
 };
 
 #ifdef COORDFS_PLANT

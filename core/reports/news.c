@@ -434,6 +434,9 @@ static void tell_changes(struct node *n, const struct raft_config *before,
 		} else if (!s->voter && old->voter) {
 			tell_member(n, "member.demoted", s, by);
 		}
+		if (old != NULL && strcmp(s->addr, old->addr) != 0) {
+			tell_member(n, "member.moved", s, NULL); /* the asked node has the author */
+		}
 	}
 	for (size_t i = 0; i < before->n; i++) {
 		if (raft_config_find(now, before->servers[i].id) == NULL) {

@@ -60,8 +60,10 @@ static const struct problem_row rows[PROBLEMS_] = {
 	[PROBLEM_MEMBER_UNDIALABLE] = {"member_undialable", "node", "node", PROBLEM_WARNING,
 		SEEN_BY_ALL, "CoordfsMemberUndialable", "5m", "cannot be dialled at its address",
 		"check its name in DNS, its firewall and its --listen. If the name has a new IP "
-		"address, stop and start coordd there. If its address is lost for good, run "
-		"`coordctl leave` there, and let it join again",
+		"address, stop and start coordd there. If it has a new address, run "
+		"`coordctl members move NODE HOST:PORT`, and stop and start coordd there. If it "
+		"has none "
+		"that all can reach, run `coordctl leave` there",
 		.cause = "a node has a channel to a voter, but has failed three times in a row to "
 			 "open another one. Clients may not reach that voter either, and two such "
 			 "voters cannot reach each other",

@@ -167,15 +167,17 @@ static void find_link(const struct problems *p, const struct raft_server *s)
 
 	if (down != 0 && down != p->node->o.raft.id) {
 		add(p, of_member(PROBLEM_MEMBER_UNREACHABLE, s->id, name),
-			"node %" PRIu64 " does not reach it at %s", down, s->addr);
+			"node %" PRIu64 " does not reach it at %s", down,
+			member_address(p->node, s));
 	} else if (forwarded != 0) {
 		add(p, of_member(PROBLEM_MEMBER_FORWARDED, s->id, name),
 			"node %" PRIu64
 			" does not reach it at %s, and depends on a third node to forward",
-			forwarded, s->addr);
+			forwarded, member_address(p->node, s));
 	} else if (dialler != 0) {
 		add(p, of_member(PROBLEM_MEMBER_UNDIALABLE, s->id, name),
-			"node %" PRIu64 " cannot dial it at %s", dialler, s->addr);
+			"node %" PRIu64 " cannot dial it at %s", dialler,
+			member_address(p->node, s));
 	}
 }
 

@@ -67,6 +67,9 @@ static const struct {
 		"it is in another cluster, or knows another data directory of this node: remove "
 		"this "
 		"node, and let it join with an empty one"},
+	[PEER_EXPECTS_MOVE] = {"it expects this node at a new address",
+		"start this node at the address that `coordctl members` shows for it, and let the "
+		"other servers dial it there"},
 	[PEER_OTHER_FORMAT] = {"it speaks another format",
 		"install the same release of coordfs on all nodes"},
 	[PEER_TLS_POLICY] = {"this machine's policy for GnuTLS forbids the connection",
@@ -152,7 +155,7 @@ static void explain_silence(const struct node *n, struct reach_trouble *t)
 	} else {
 		advise(t,
 			"read the log of coordd there: it must run, and reach port % of this node",
-			self->addr);
+			member_address(n, self));
 	}
 }
 
@@ -182,7 +185,7 @@ static bool reach_from_member(
 	if (silent_ms < silence_allowed_ms(n, s->id)) {
 		if (find_other(n->reach, s->id) < n->reach->n_others) {
 			ret_trouble->reason = OTHER_LIST;
-			advise(ret_trouble, SAME_LIST, s->addr);
+			advise(ret_trouble, SAME_LIST, member_address(n, s));
 		}
 		return true;
 	}
@@ -191,7 +194,7 @@ static bool reach_from_member(
 		explain_silence(n, ret_trouble);
 	} else {
 		ret_trouble->reason = texts[fault].reason;
-		advise(ret_trouble, texts[fault].advice, s->addr);
+		advise(ret_trouble, texts[fault].advice, member_address(n, s));
 	}
 	return false;
 }
@@ -207,7 +210,7 @@ bool reach_member(
 	if (n->link.server == 0) {
 		ret_trouble->reason = "this client has no link to any server";
 		advise(ret_trouble, "it needs a valid token, and must reach port % of a server",
-			s->addr);
+			member_address(n, s));
 	}
 	if (!reach_knows_sessions(n)) {
 		return s->id == n->link.server;
@@ -262,8 +265,8 @@ static struct away look(const struct node *n, const struct raft_server *s, struc
 
 		if (before.warned) {
 			TRACE(&n->o.raft.trace, TRACE_INFO, "peer.reached",
-				"id=%" PRIu64 " addr=%s after_ms=%" PRIu64, s->id, s->addr,
-				n->now_ms - before.since_ms);
+				"id=%" PRIu64 " addr=%s after_ms=%" PRIu64, s->id,
+				member_address(n, s), n->now_ms - before.since_ms);
 		}
 		now = (struct away){.id = s->id,
 			.undialable = s->voter && fault == PEER_UNDIALABLE,
@@ -283,8 +286,8 @@ static struct away look(const struct node *n, const struct raft_server *s, struc
 	if (!now.warned && n->now_ms - now.since_ms >= REACH_WARN_MS) {
 		now.warned = true;
 		TRACE(&n->o.raft.trace, TRACE_WARN, "peer.not_reached",
-			"id=%" PRIu64 " addr=%s reason=\"%s\" next=\"%s\"", s->id, s->addr,
-			t.reason, t.advice);
+			"id=%" PRIu64 " addr=%s reason=\"%s\" next=\"%s\"", s->id,
+			member_address(n, s), t.reason, t.advice);
 	}
 	return now;
 }

@@ -60,12 +60,12 @@ static uint64_t match_of(const struct raft_peer_report *peers, size_t n, uint64_
 }
 
 /* Append what each list of members says of one. */
-static cJSON *add_server(cJSON *list, const struct raft_server *s)
+static cJSON *add_server(const struct node *n, cJSON *list, const struct raft_server *s)
 {
 	cJSON *row = cJSON_CreateObject();
 
 	add_u64(row, "id", s->id);
-	(void)cJSON_AddStringToObject(row, "addr", s->addr);
+	(void)cJSON_AddStringToObject(row, "addr", member_address(n, s));
 	(void)cJSON_AddBoolToObject(row, "voter", s->voter);
 	(void)cJSON_AddItemToArray(list, row);
 	return row;
@@ -80,7 +80,7 @@ static void report_servers(const struct node *n, cJSON *root)
 
 	for (size_t i = 0; i < config->n; i++) {
 		const struct raft_server *s = &config->servers[i];
-		cJSON *row = add_server(list, s);
+		cJSON *row = add_server(n, list, s);
 
 		if (!n->o.client && raft_role(n->raft) == RAFT_LEADER) {
 			add_u64(row, "match",
@@ -188,7 +188,7 @@ static void report_nodes(const struct node *n, cJSON *root)
 	for (size_t i = 0; i < config->n; i++) {
 		const struct raft_server *s = &config->servers[i];
 		const struct session *session = state_session_of_node(n->state, s->id);
-		cJSON *row = add_server(list, s);
+		cJSON *row = add_server(n, list, s);
 
 		add_host(row, news_host(n, s->id));
 		(void)cJSON_AddBoolToObject(row, "live", session != NULL);

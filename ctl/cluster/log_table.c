@@ -290,6 +290,12 @@ const struct log_row log_rows[] = {
 		"do nothing if that was intended. To use the machine again, remove its directory, "
 		"and let it join as a new node",
 		.see = "guide/maintain.md#add-a-node"},
+	{"node.unknown_name", "warning",
+		"the name in this node's own address does not resolve, so the node listens on all "
+		"addresses of its machine",
+		"add the name to the DNS or to `/etc/hosts`, or give the node another address with "
+		"`coordctl members move`. Then stop and start coordd",
+		.see = "guide/maintain.md#move-a-server"},
 	{"options.ignored", "warning", "a line of the options file has no effect: text= names it",
 		"put all options into one line COORDD_OPTIONS=, and restart coordd"},
 	{"peer.copy", "warning",

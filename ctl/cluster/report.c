@@ -432,6 +432,51 @@ int ctl_members_change(const struct ctl *ctl)
 	return CTL_OK;
 }
 
+/* Two members have one address while they swap. At any other time, that is a mistake. */
+static void warn_of_shared_address(const cJSON *nodes, double id, const char *addr)
+{
+	const cJSON *node;
+
+	cJSON_ArrayForEach(node, cJSON_GetObjectItemCaseSensitive(nodes, "nodes"))
+	{
+		if (ctl_number(node, "id") != id && strcmp(ctl_text(node, "addr"), addr) == 0) {
+			(void)fprintf(stderr,
+				"coordctl: warning: node %.0f has this address too: move one of "
+				"the two\n",
+				ctl_number(node, "id"));
+		}
+	}
+}
+
+int ctl_members_move(const struct ctl *ctl)
+{
+	CLEANUP(client_freep) struct client *c = client_new(ctl->socket);
+	const char *whom = ctl->operands[0], *addr = ctl->operands[1];
+	CLEANUP(answer_fini) struct answer before = client_must(c, "/nodes", NULL);
+	CLEANUP(answer_fini) struct answer a = {0};
+	cJSON *body = cJSON_CreateObject();
+
+	(void)cJSON_AddStringToObject(body, "op", "move");
+	(void)cJSON_AddStringToObject(body, "addr", addr);
+	if (whom[strspn(whom, "0123456789")] == '\0') {
+		(void)cJSON_AddStringToObject(body, "id", whom);
+	} else {
+		(void)cJSON_AddNumberToObject(body, "id", member_at(before.json, whom, false));
+	}
+	a = client_must(c, "/members", body);
+	warn_of_shared_address(before.json, ctl_number(a.json, "id"), addr);
+	if (ctl->json) {
+		(void)fputs(a.text, stdout);
+	} else {
+		(void)printf("node %.0f is moved to %s%s\n", ctl_number(a.json, "id"), addr,
+			ctl_is(a.json, "pending") ? " on this server only, until a majority works: "
+						    "run the command on "
+						    "the other servers too"
+						  : "");
+	}
+	return CTL_OK;
+}
+
 /* --- restart --------------------------------------------------------------------------- */
 
 /* It takes some milliseconds after the answer, unless something new gets in the way

@@ -41,9 +41,8 @@ static void own_address(struct client *c, uint64_t *ret_id, char *ret_addr, size
 	}
 }
 
-/* A repeated command may ask for another address than the node has. `first`: what to do before the
- * node is deleted. */
-static void check_address(struct client *c, const char *given, const char *first)
+/* A repeated command may ask for another address than the node has. */
+static void check_address(struct client *c, const char *given)
 {
 	char addr[RAFT_ADDR_MAX], wanted[RAFT_ADDR_MAX];
 	uint64_t id;
@@ -55,9 +54,9 @@ static void check_address(struct client *c, const char *given, const char *first
 	machine_with_port(given, wanted, sizeof wanted);
 	if (strcmp(addr, wanted) != 0) {
 		ctl_fail(CTL_FAILED,
-			"the address of a node cannot change: this one has %s. %s, stop coordd, "
-			"delete " MACHINE_DIR " and " MACHINE_SECRET ", and repeat the command",
-			addr, first);
+			"this node has the address %s. To change it, run 'coordctl members move "
+			"%" PRIu64 " %s', and stop and start coordd",
+			addr, id, wanted);
 	}
 }
 
@@ -182,7 +181,7 @@ int ctl_init(const struct ctl *ctl)
 		machine_keep_secret(text);
 	}
 	machine_start(&places);
-	check_address(c, ctl->address, "If it has no data yet");
+	check_address(c, ctl->address);
 	own_address(c, &id, addr, sizeof addr);
 	machine_warn_if_local(addr);
 	if (!ctl->json) {
@@ -255,8 +254,7 @@ static void join_as_node(const struct ctl *ctl, const char *host, const char *to
 			"back; or move the files in " MACHINE_DIR " away, to join as a new node");
 	}
 	machine_start(&places);
-	check_address(c, ctl->address,
-		"To give it another one, remove it on another node with 'coordctl members remove'");
+	check_address(c, ctl->address);
 	print_node(ctl, c);
 	if (is_new) {
 		advise_clients(c, false);

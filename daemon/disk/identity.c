@@ -7,6 +7,7 @@
 #include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <nettle/base16.h>
 #include <stdio.h>
 #include <sys/stat.h>
@@ -22,6 +23,7 @@
 void identity_fini(struct identity *i)
 {
 	raft_config_fini(&i->servers);
+	raft_config_fini(&i->moves);
 }
 
 /* Accept characters that are safe in a host name or in "[IPv6%zone]", wherever the address is
@@ -72,23 +74,14 @@ uint64_t identity_json_id(const cJSON *item)
 
 int identity_add_server(struct raft_config *c, uint64_t id, const char *addr, bool voter)
 {
-	struct raft_server *s;
+	struct raft_server s = {.id = id, .voter = voter};
 
 	if (id == 0 || id > UINT32_MAX || !identity_addr_valid(addr) || c->n >= RAFT_SERVERS_MAX ||
 		raft_config_find(c, id) != NULL) {
 		return -EINVAL;
 	}
-	c->servers = xrealloc(c->servers, (c->n + 1) * sizeof *c->servers);
-	s = &c->servers[c->n];
-	while (s > c->servers && s[-1].id > id) {
-		*s = s[-1];
-		s--;
-	}
-	memset(s, 0, sizeof *s);
-	s->id = id;
-	s->voter = voter;
-	(void)snprintf(s->addr, sizeof s->addr, "%s", addr); /* its length was checked */
-	c->n++;
+	(void)snprintf(s.addr, sizeof s.addr, "%s", addr); /* its length was checked */
+	raft_config_insert(c, &s);
 	return 0;
 }
 
@@ -192,6 +185,44 @@ static int parse_owners(const cJSON *list, struct identity *i)
 	return rc;
 }
 
+/* JSON's numbers have too few bits for that of a move. */
+static bool parse_move_number(const cJSON *row, const char *name, uint64_t *ret_number)
+{
+	const char *text = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(row, name));
+	char *end = NULL;
+
+	if (text == NULL) {
+		return false;
+	}
+	*ret_number = strtoull(text, &end, 16);
+	return end != text && *end == '\0';
+}
+
+/* NULL: no member has moved. */
+static int parse_moves(const cJSON *list, struct raft_config *moves)
+{
+	const cJSON *row;
+
+	cJSON_ArrayForEach(row, list)
+	{
+		const char *addr =
+			cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(row, "addr"));
+		struct raft_server s = {
+			.id = identity_json_id(cJSON_GetObjectItemCaseSensitive(row, "id"))};
+
+		if (s.id == 0 || raft_config_find(moves, s.id) != NULL ||
+			moves->n == RAFT_SERVERS_MAX || addr == NULL ||
+			strlen(addr) >= sizeof s.addr || !parse_move_number(row, "move", &s.move) ||
+			!parse_move_number(row, "arrived", &s.arrived) || s.move == 0 ||
+			s.arrived > s.move) {
+			return -EINVAL;
+		}
+		(void)snprintf(s.addr, sizeof s.addr, "%s", addr); /* its length was checked */
+		raft_config_insert(moves, &s);
+	}
+	return list == NULL || cJSON_IsArray(list) ? 0 : -EINVAL;
+}
+
 static int parse(const char *text, struct identity *i)
 {
 	cJSON *root = cJSON_Parse(text);
@@ -210,6 +241,9 @@ static int parse(const char *text, struct identity *i)
 	i->condemned = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(root, "condemned"));
 	if (rc == 0) {
 		rc = parse_owners(cJSON_GetObjectItemCaseSensitive(root, "owners"), i);
+	}
+	if (rc == 0) {
+		rc = parse_moves(cJSON_GetObjectItemCaseSensitive(root, "moves"), &i->moves);
 	}
 	cJSON_Delete(root);
 	return rc;
@@ -284,6 +318,22 @@ static void print_owners(cJSON *root, const struct identity *i)
 	}
 }
 
+static void print_moves(cJSON *root, const struct raft_config *moves)
+{
+	cJSON *list = cJSON_AddArrayToObject(root, "moves");
+
+	for (size_t k = 0; k < moves->n; k++) {
+		const struct raft_server *s = &moves->servers[k];
+		cJSON *row = cJSON_CreateObject();
+
+		(void)cJSON_AddNumberToObject(row, "id", (double)s->id);
+		(void)cJSON_AddStringToObject(row, "addr", s->addr);
+		(void)cJSON_AddStringToObject(row, "move", FORMAT(24, "%" PRIx64, s->move));
+		(void)cJSON_AddStringToObject(row, "arrived", FORMAT(24, "%" PRIx64, s->arrived));
+		(void)cJSON_AddItemToArray(list, row);
+	}
+}
+
 void identity_print_servers(cJSON *object, const struct raft_config *c)
 {
 	cJSON *list = cJSON_AddArrayToObject(object, "servers");
@@ -311,6 +361,7 @@ static char *print(const struct identity *i)
 	}
 	identity_print_servers(root, &i->servers);
 	print_owners(root, i);
+	print_moves(root, &i->moves);
 	text = cJSON_Print(root);
 	cJSON_Delete(root);
 	NEED_MEMORY(text != NULL);
@@ -397,6 +448,31 @@ int identity_add_owner(const char *dir, struct identity *i, const struct node_ow
 		i->n_owners--;
 	}
 	return rc;
+}
+
+int identity_set_moves(const char *dir, struct identity *i, const struct raft_config *moves,
+	const struct tracer *trace)
+{
+	struct raft_config before = i->moves;
+	int rc;
+
+	i->moves = (struct raft_config){
+		moves->n, xmemdup(moves->servers, moves->n * sizeof *moves->servers)};
+	rc = store_traced(dir, i, trace);
+	if (rc < 0) {
+		raft_config_fini(&i->moves);
+		i->moves = before;
+	} else {
+		raft_config_fini(&before);
+	}
+	return rc;
+}
+
+uint64_t identity_arrived(const struct identity *i)
+{
+	const struct raft_server *self = raft_config_find(&i->moves, i->id);
+
+	return self != NULL ? self->arrived : 0;
 }
 
 void identity_condemn(const char *dir, struct identity *i, const struct tracer *trace)

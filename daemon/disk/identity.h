@@ -4,7 +4,8 @@
  * The identity is kept outside the log, so that a node whose log was lost knows that it had one
  * (and had voted): such a node must not come back under its old id. The servers are those of the
  * bootstrap or of the moment of joining: the configuration in force before the log's first one. The
- * owners are the data directories admitted under each id (core/node/admission.c).
+ * owners are the data directories admitted under each id (core/node/admission.c). The moves are
+ * those of core/node/moves.c.
  */
 #ifndef COORDFS_DAEMON_DISK_IDENTITY_H
 #define COORDFS_DAEMON_DISK_IDENTITY_H
@@ -25,6 +26,7 @@ struct identity {
 	struct raft_config servers;
 	struct node_owner owners[RAFT_SERVERS_MAX];
 	size_t n_owners;
+	struct raft_config moves;
 };
 
 void identity_fini(struct identity *i);
@@ -46,6 +48,11 @@ int identity_store(const char *dir, const struct identity *i, char *err, size_t 
 /* Stored when it returns 0; otherwise nothing has changed. -ENOBUFS: there are too many owners. */
 int identity_add_owner(const char *dir, struct identity *i, const struct node_owner *owner,
 	const struct tracer *trace);
+/* Stored when it returns 0; otherwise nothing has changed. */
+int identity_set_moves(const char *dir, struct identity *i, const struct raft_config *moves,
+	const struct tracer *trace);
+/* The last move after which this directory has arrived; 0: none. */
+uint64_t identity_arrived(const struct identity *i);
 /* Condemn the directory permanently. A write error is only traced: the process ends in any case. */
 void identity_condemn(const char *dir, struct identity *i, const struct tracer *trace);
 

@@ -3,6 +3,7 @@
  *
  *   {"op":"add","addr":"host:port"}   -> 200 {"id":4,"servers":[{"id":1,"addr":"…","voter":true}]}
  *   {"op":"promote"|"demote"|"remove","id":4}  -> 200 {"id":4}
+ *   {"op":"move","id":4,"addr":"host:port"}    -> 200 {"id":4}; "pending":true: not in the log
  * Errors: {"error":"EEXIST","message":"…"} with a fitting status. EEXIST also has the member's
  * "id".
  */
@@ -28,6 +29,7 @@ static unsigned http_status(int error)
 {
 	switch (error) {
 	case 0:
+	case EINPROGRESS:
 		return 200;
 	case ENOENT:
 		return 404;
@@ -67,20 +69,23 @@ bool members_http_change(struct core *core, struct http_request *r, const cJSON 
 	static const char *const ops[] = {[CORE_MEMBER_ADD] = "add",
 		[CORE_MEMBER_PROMOTE] = "promote",
 		[CORE_MEMBER_REMOVE] = "remove",
-		[CORE_MEMBER_DEMOTE] = "demote"};
+		[CORE_MEMBER_DEMOTE] = "demote",
+		[CORE_MEMBER_MOVE] = "move"};
 	const char *op = http_json_text(body, "op"), *addr = http_json_text(body, "addr");
 	const cJSON *number = cJSON_GetObjectItemCaseSensitive(body, "id");
 	uint64_t id = cJSON_IsNumber(number) ? identity_json_id(number) : http_json_digits(number);
 	struct change *c;
 	size_t what = 0;
+	bool has_addr;
 
 	while (what < ARRAY_SIZE(ops) && strcmp(op, ops[what]) != 0) {
 		what++;
 	}
+	has_addr = what == CORE_MEMBER_ADD || what == CORE_MEMBER_MOVE;
 	if (what == ARRAY_SIZE(ops)) {
 		*ret_fault = (struct members_fault){
-			"op", "'op' is not valid: give add, promote, demote or remove"};
-	} else if (what == CORE_MEMBER_ADD && !identity_addr_reachable(addr)) {
+			"op", "'op' is not valid: give add, promote, demote, remove or move"};
+	} else if (has_addr && !identity_addr_reachable(addr)) {
 		*ret_fault = (struct members_fault){
 			"addr", "'addr' is not valid: give HOST:PORT, as the other nodes reach it"};
 	} else if (what != CORE_MEMBER_ADD && id == 0) {
@@ -91,8 +96,7 @@ bool members_http_change(struct core *core, struct http_request *r, const cJSON 
 		*c = (struct change){r, core, answer};
 		http_wait(r, on_gone, c);
 		core_change_member(core, (enum core_member_change)what,
-			what == CORE_MEMBER_ADD ? 0 : id, what == CORE_MEMBER_ADD ? addr : NULL,
-			on_changed, c);
+			what == CORE_MEMBER_ADD ? 0 : id, has_addr ? addr : NULL, on_changed, c);
 		return true;
 	}
 	return false;
@@ -104,7 +108,7 @@ static void answer_node(struct core *c, struct http_request *r, unsigned status,
 {
 	cJSON *body;
 
-	if (error != 0 && error != EEXIST) {
+	if (status != 200 && error != EEXIST) {
 		http_answer_error(r, (int)status, strerrorname_np(error), text);
 		return;
 	}
@@ -113,6 +117,8 @@ static void answer_node(struct core *c, struct http_request *r, unsigned status,
 	if (error == EEXIST) {
 		(void)cJSON_AddStringToObject(body, "error", "EEXIST");
 		(void)cJSON_AddStringToObject(body, "message", text);
+	} else if (error == EINPROGRESS) {
+		(void)cJSON_AddTrueToObject(body, "pending");
 	} else {
 		identity_print_servers(body, node_members(node_of_core(c)));
 	}

@@ -20,6 +20,7 @@
 struct renewer {
 	const struct server_options *o;
 	const struct identity *identity;
+	uint64_t arrived;   /* the starting thread may change the moves of `identity` */
 	char *secret;       /* owned: the server may read a new one */
 	uint64_t began_ms;  /* of the start */
 	uint64_t span_ms;   /* what was left of the lease at the start */
@@ -130,6 +131,7 @@ static void open_peers(struct renewer *r, const struct raft_server *self)
 		.ctx = r, .admit = on_admit, .frame = on_frame, .up = on_up};
 	struct peers_options o = {.id = r->identity->id,
 		.dir = r->o->dir,
+		.arrived = r->arrived,
 		.addr = self->addr,
 		.secret = r->secret,
 		.trace = r->o->trace};
@@ -257,6 +259,7 @@ struct renewer *renewer_new(
 	r = xcalloc(1, sizeof *r);
 	r->o = o;
 	r->identity = identity;
+	r->arrived = identity_arrived(identity);
 	r->secret = xstrdup(secret);
 	r->span_ms = p->lease.end_ms - now_ms;
 	r->began_ms = now_ms;

@@ -408,6 +408,12 @@ static void on_is_copy(void *ctx, uint64_t by)
 	s->events.fatal(s->events.ctx, text);
 }
 
+/* peers_events.moved */
+static uint64_t on_moved(void *ctx, const struct raft_server *told, bool dialled_there)
+{
+	return node_told_move(server_input(ctx), told, dialled_there);
+}
+
 /* A file that is wrong, or only half written, changes nothing. */
 void server_read_secret(void *arg)
 {
@@ -484,10 +490,25 @@ static const struct raft_server *find_self(const struct server *s, const struct 
 	return self != NULL ? self : raft_config_find(&s->identity.servers, s->identity.id);
 }
 
+/* A member whose name is gone must still start, so that it can be given another address. */
+static int choose_listen(struct server *s, const char *addr, char *err, size_t err_size)
+{
+	const int rc = listen_choose(addr, s->listen, sizeof s->listen, err, err_size);
+
+	if (rc != -EADDRNOTAVAIL || raft_last_index(node_raft(s->node)) == 0) {
+		return rc;
+	}
+	(void)snprintf(s->listen, sizeof s->listen, "[::]%s", strrchr(addr, ':'));
+	TRACE(&s->o.trace, TRACE_WARN, "node.unknown_name", "addr=%s text=\"%s\"", addr,
+		"this name does not resolve, so the node listens on all addresses");
+	return 0;
+}
+
 static int open_peers(struct server *s, char *err, size_t err_size)
 {
 	const struct raft_config *config = raft_config(node_raft(s->node));
 	const struct raft_server *self = find_self(s, config);
+	const char *addr = self != NULL ? member_address(s->node, self) : NULL;
 	struct peers_events events = {
 		.ctx = s,
 		.admit = on_admit,
@@ -497,26 +518,28 @@ static int open_peers(struct server *s, char *err, size_t err_size)
 		.request = on_request,
 		.renewed = on_renewed,
 		.is_copy = on_is_copy,
+		.moved = on_moved,
 		.unix_ms = on_unix_ms,
 	};
 	struct peers_options o = {
 		.id = s->identity.id,
+		.arrived = identity_arrived(&s->identity),
 		.dir = s->o.dir,
 		.secret = s->secret,
 		.listen = s->listen,
-		.addr = self != NULL ? self->addr : NULL,
+		.addr = addr,
 		.http = s->o.http,
 		.names = s->o.http_names,
 		.trace = s->o.trace,
 	};
 	int rc = 0;
 
-	if (s->o.listen != NULL && self != NULL && strcmp(s->o.listen, self->addr) == 0) {
-		rc = listen_choose_given(self->addr, s->listen, sizeof s->listen, err, err_size);
+	if (s->o.listen != NULL && addr != NULL && strcmp(s->o.listen, addr) == 0) {
+		rc = listen_choose_given(addr, s->listen, sizeof s->listen, err, err_size);
 	} else if (s->o.listen != NULL) {
 		(void)snprintf(s->listen, sizeof s->listen, "%s", s->o.listen);
-	} else if (self != NULL) {
-		rc = listen_choose(self->addr, s->listen, sizeof s->listen, err, err_size);
+	} else if (addr != NULL) {
+		rc = choose_listen(s, addr, err, err_size);
 	}
 	if (rc < 0) {
 		return rc;
@@ -535,7 +558,7 @@ static int open_peers(struct server *s, char *err, size_t err_size)
 	rc = peers_open(s->loop, &o, &events, &s->peers, err, err_size);
 	if (rc == 0) {
 		store_authority(s);
-		peers_set(s->peers, config);
+		node_list_peers(s->node);
 	}
 	return rc;
 }

@@ -253,6 +253,7 @@ static int start_node(struct server *s, const struct wal_recovered *rec,
 	}
 	start.owners = s->identity.owners;
 	start.n_owners = s->identity.n_owners;
+	start.moves = &s->identity.moves;
 	start.raft.config = &s->identity.servers;
 	if (meta->index != 0) {
 		rc = raft_config_decode(meta->config, meta->config_len, &config);

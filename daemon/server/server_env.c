@@ -46,6 +46,13 @@ static int env_save_owner(void *ctx, const struct node_owner *owner)
 	return identity_add_owner(s->o.dir, &s->identity, owner, &s->o.trace);
 }
 
+static int env_save_moves(void *ctx, const struct raft_config *moves)
+{
+	struct server *s = ctx;
+
+	return identity_set_moves(s->o.dir, &s->identity, moves, &s->o.trace);
+}
+
 static void env_snap_begin(
 	void *ctx, uint64_t index, uint64_t term, const void *config, size_t config_len)
 {
@@ -211,6 +218,7 @@ void server_make_env(struct server *s)
 		.log_reset = env_log_reset,
 		.save_vote = env_save_vote,
 		.save_owner = env_save_owner,
+		.save_moves = env_save_moves,
 		.snap_begin = env_snap_begin,
 		.snap_refers = env_snap_refers,
 		.snap_append = env_snap_append,

@@ -476,12 +476,14 @@ enum core_member_change {
 	CORE_MEMBER_PROMOTE,
 	CORE_MEMBER_REMOVE,
 	CORE_MEMBER_DEMOTE, /* to a learner that is not promoted by itself */
+	CORE_MEMBER_MOVE,   /* EINPROGRESS: this node has saved it, and the log does not have it yet
+			     */
 };
 
 /* error: 0, or a positive errno with a sentence in `text`. */
 typedef void core_member_fn(void *arg, int error, uint64_t id, const char *text);
 
-/* Add, promote or remove a member. `addr`: where the other nodes reach a new one; the callback gets
+/* Change the members. `addr`: where the other nodes reach a new or a moved one; the callback gets
  * the id of the new member. */
 void core_change_member(struct core *c, enum core_member_change what, uint64_t id, const char *addr,
 	core_member_fn *done, void *arg);

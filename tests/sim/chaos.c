@@ -563,6 +563,7 @@ void chaos_start(struct sim *s)
 	rules_start(s);
 	chunkfile_start(s);
 	lease_holders_start(s);
+	addresses_start(s);
 	sim_at(s, s->profile.fault_every_us, 0, fault_strikes);
 }
 

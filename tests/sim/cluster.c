@@ -220,19 +220,13 @@ static void env_init(struct sim_node *n)
 
 /* --- start and end ------------------------------------------------------------------- */
 
-static void server_address(uint64_t id, char *buf, size_t size)
+static void add_founder(struct raft_config *c, struct sim_node *n)
 {
-	(void)snprintf(buf, size, "node%" PRIu64 ":7100", id);
-}
+	struct raft_server server = {.id = n->id, .voter = true};
 
-static void config_add(struct raft_config *c, uint64_t id, bool voter)
-{
-	struct raft_server *server;
-
-	c->servers = xrealloc(c->servers, (c->n + 1) * sizeof(*c->servers));
-	server = &c->servers[c->n++];
-	*server = (struct raft_server){.id = id, .voter = voter};
-	server_address(id, server->addr, sizeof server->addr);
+	addresses_give(n);
+	memcpy(server.addr, n->addr, sizeof server.addr);
+	raft_config_insert(c, &server);
 }
 
 static void node_init(struct sim *s, uint64_t id)
@@ -267,7 +261,7 @@ void cluster_init(struct sim *s, unsigned n)
 		node_init(s, id);
 	}
 	for (unsigned id = 1; id <= n; id++) {
-		config_add(&config, id, true);
+		add_founder(&config, &s->nodes[id]);
 	}
 	for (unsigned id = 1; id <= n; id++) {
 		ASSERT(raft_config_copy(&config, &s->nodes[id].boot) == 0);
@@ -323,6 +317,7 @@ static void process_new(struct sim_node *n)
 	n->stopping = false;
 	start.owners = d->owners;
 	start.n_owners = d->n_owners;
+	start.moves = &d->moves;
 	if (d->newest.index > 0) {
 		ASSERT(snap_file_config(&d->newest, &config));
 		start.snapshot = true;
@@ -516,15 +511,17 @@ static void change_done(void *arg, int error, uint64_t id, const char *text)
 
 void cluster_change(struct sim_node *at, enum raft_change kind, uint64_t id)
 {
-	char addr[RAFT_ADDR_MAX];
+	struct sim_node *n = cluster_node(at->sim, id);
 
 	if (at->change.under_way) {
 		return;
 	}
-	server_address(id, addr, sizeof addr);
+	if (kind == RAFT_ADD_LEARNER) {
+		addresses_give(n);
+	}
 	SIM_TRACE(at->sim, at->id, "member.ask", "kind=%d id=%" PRIu64, (int)kind, id);
 	(void)turn_begin(at);
 	at->change = (struct membership_change){true, kind, id};
-	node_change_member(at->node, kind, id, addr, change_done, at);
+	node_change_member(at->node, kind, id, n->addr, change_done, at);
 	turn_end(at);
 }

@@ -282,6 +282,20 @@ static int env_save_owner(void *ctx, const struct node_owner *owner)
 	return 0;
 }
 
+static void copy_moves(const struct raft_config *from, struct raft_config *to)
+{
+	raft_config_fini(to);
+	for (size_t i = 0; i < from->n; i++) {
+		raft_config_insert(to, &from->servers[i]);
+	}
+}
+
+static int env_save_moves(void *ctx, const struct raft_config *moves)
+{
+	copy_moves(moves, &((struct sim_node *)ctx)->disk.moves);
+	return 0;
+}
+
 void disk_env(struct env *env)
 {
 	env->log_append = env_append;
@@ -290,6 +304,7 @@ void disk_env(struct env *env)
 	env->log_reset = env_reset;
 	env->save_vote = env_save_vote;
 	env->save_owner = env_save_owner;
+	env->save_moves = env_save_moves;
 }
 
 /* --- crash and start ----------------------------------------------------------------- */
@@ -306,6 +321,7 @@ void disk_fini(struct disk *d)
 	ops_free(&d->batch);
 	entries_free(d->log.entries, d->log.n);
 	chunk_model_fini(&d->chunks);
+	raft_config_fini(&d->moves);
 	wire_buf_fini(&d->exported);
 	snap_file_clear(&d->newest);
 	snap_file_clear(&d->own);
@@ -330,6 +346,7 @@ void disk_copy(const struct disk *from, struct disk *to)
 	to->newest.bytes = xmemdup(from->newest.bytes, from->newest.len);
 	memcpy(to->owners, from->owners, sizeof to->owners);
 	to->n_owners = from->n_owners;
+	copy_moves(&from->moves, &to->moves);
 }
 
 /* Apply what an unfinished sync has written: the first operations, and perhaps a vote after

@@ -162,12 +162,12 @@ static bool makers_are_well(struct sim *s, char *why, size_t size)
 
 static bool all_is_well(struct sim *s, char *why, size_t size)
 {
-	return nodes_are_well(s, why, size) && clients_are_well(s, why, size) &&
-	       owners_are_well(s, why, size) && makers_are_well(s, why, size) &&
-	       lease_holders_are_well(s, why, size) && holds_match(s, why, size) &&
-	       jobs_are_done(s, why, size) && store_is_swept(s, why, size) &&
-	       values_are_well(s, why, size) && wall_clocks_are_well(s, why, size) &&
-	       ephemeral_is_well(s, why, size);
+	return nodes_are_well(s, why, size) && addresses_are_well(s, why, size) &&
+	       clients_are_well(s, why, size) && owners_are_well(s, why, size) &&
+	       makers_are_well(s, why, size) && lease_holders_are_well(s, why, size) &&
+	       holds_match(s, why, size) && jobs_are_done(s, why, size) &&
+	       store_is_swept(s, why, size) && values_are_well(s, why, size) &&
+	       wall_clocks_are_well(s, why, size) && ephemeral_is_well(s, why, size);
 }
 
 /* The number of entries that the node furthest behind still lacks. */

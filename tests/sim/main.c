@@ -71,6 +71,8 @@ static const struct profile {
 	{"handovers", BIAS_HANDOVERS, "a lock that many wait for, and frames that are late"},
 	{"slots", BIAS_SLOTS, "locks that are taken and given back under another one"},
 	{"members", BIAS_MEMBERS, "changes of the membership, and snapshots"},
+	{"replacements", BIAS_REPLACEMENTS,
+		"servers that are replaced under old addresses, or move"},
 	{"leases", BIAS_LEASES, "leaders that are cut off, and answers that are late"},
 	{"short-leaders", BIAS_SHORT_LEADERS, "leaders that come and go"},
 	{"takeovers", BIAS_TAKEOVERS, "killed and restarted processes, whose successors take over"},

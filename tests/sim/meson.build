@@ -1,5 +1,6 @@
 # The simulator runs the core of the product on virtual time.
 sim_sources = files(
+  'addresses.c',
   'bandwidth.c',
   'chaos.c',
   'chunkfile.c',
@@ -95,6 +96,7 @@ sim_scenarios = files(
   'scenarios/lease_survives_a_short_cut.txt',
   'scenarios/ranges.txt',
   'scenarios/ranges_give_up_crosses_grant.txt',
+  'scenarios/replacement_leads_at_an_old_address.txt',
   'scenarios/resent_command.txt',
   'scenarios/restart_after_ttl.txt',
   'scenarios/resume_within_ttl.txt',

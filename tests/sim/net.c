@@ -168,7 +168,7 @@ static bool may_connect(struct sim *s, uint64_t from, uint64_t to)
 	struct sim_node *b = &s->nodes[to];
 
 	return b->presence == SIM_UP && !b->dying && !s->net.link[from][to].cut &&
-	       node_admits(b->node, from, a->options.uuid);
+	       node_admits(b->node, from, a->options.uuid) && addresses_connect(a, b);
 }
 
 static void connect_now(struct sim *s, struct sim_event *e)
@@ -205,8 +205,12 @@ void net_wanted(struct sim *s, uint64_t from, const struct raft_config *config)
 {
 	for (unsigned to = 1; to <= SIM_IDS_MAX; to++) {
 		struct link *l = &s->net.link[from][to];
-		bool wanted = to != from && raft_config_find(config, to) != NULL;
+		const struct raft_server *server = raft_config_find(config, to);
+		bool wanted = to != from && server != NULL;
 
+		if (wanted) {
+			l->server = *server;
+		}
 		if (wanted && !l->wanted) {
 			l->wanted = true;
 			connect_later(s, from, to);

@@ -62,6 +62,7 @@ static const struct sim_plant plants[] = {
 	{"config-early", BIT(PLANT_CONFIG_EARLY), 0, BIT(PLANT_CONFIG_UNREADY), BIAS_MEMBERS},
 	{"read-takes-round", BIT(PLANT_READ_TAKES_ROUND), 0, 0, BIAS_PLAIN},
 	{"snapshot-config", 0, 0, BIT(PLANT_SNAPSHOT_CONFIG), BIAS_MEMBERS},
+	{"one-stream-per-address", BIT(PLANT_ONE_PER_ADDRESS), 0, 0, BIAS_REPLACEMENTS},
 	{"handoff-past-given-up", 0, 0, BIT(PLANT_HANDOFF_PAST_GIVEN_UP), BIAS_SLOTS},
 	{"handoff-overtakes", 0, 0, BIT(PLANT_HANDOFF_OVERTAKES), BIAS_SLOTS},
 	{"resume-unwarned", 0, 0, BIT(PLANT_RESUME_UNWARNED), BIAS_PLAIN, WITH_KILLS,

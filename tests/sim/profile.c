@@ -235,6 +235,18 @@ static void bias(struct sim *s)
 		p->think_us = 50 * SIM_MS;
 		p->hold_us = 20 * SIM_MS;
 		break;
+	case BIAS_REPLACEMENTS:
+		/* The operator of addresses.c gets on between the faults. */
+		memset(p->weight, 0, sizeof p->weight);
+		p->weight[FAULT_CRASH] = 2;
+		p->weight[FAULT_ISOLATE] = 1;
+		p->weight[FAULT_BREAK] = 2;
+		p->weight[FAULT_SLOW_LINKS] = 1;
+		p->nodes = s->options.seed % 2 == 0 ? 3 : 5;
+		p->clients_per_node = 1;
+		p->fault_every_us = 3000 * SIM_MS;
+		p->fault_most_ms = 1500;
+		break;
 	case BIAS_TAKEOVERS:
 		/* Processes are killed or replaced while locks change hands, and are back soon. */
 		memset(p->weight, 0, sizeof p->weight);

@@ -29,6 +29,7 @@
  *     chunkfile.c              its backlog on disk, in some runs
  *     cluster.c                the processes of the nodes and their clocks; struct env
  *     wall_clocks.c            wall clocks that are wrong and jump; checks of the cluster's time
+ *     addresses.c              where servers listen; an operator who replaces and moves them
  *     clients.c, minds.c       open files that use flock(2); when they do what
  *     families.c               processes that lock several files one after the other
  *     owners.c, owner_minds.c  owners of byte ranges; when they do what
@@ -170,7 +171,8 @@ struct disk {
 	struct chunk_model chunks;
 	struct node_owner owners[SIM_IDS_MAX];
 	size_t n_owners;
-	bool condemned; /* the node must not be started with this disk again */
+	struct raft_config moves; /* owned */
+	bool condemned;           /* the node must not be started with this disk again */
 
 	/* This part is lost in a crash. */
 	struct disk_op *queue; /* utlist */
@@ -235,10 +237,11 @@ struct held_frame {
 
 /* One direction between two nodes. */
 struct link {
-	bool wanted;    /* the sender wants a stream */
-	bool connected; /* there is a stream */
-	bool orphaned;  /* the last sender has died, but its frames still arrive */
-	uint32_t gen;   /* of the connection: frames of earlier ones are lost */
+	bool wanted;               /* the sender wants a stream */
+	struct raft_server server; /* the receiver, as the sender knows it */
+	bool connected;            /* there is a stream */
+	bool orphaned;             /* the last sender has died, but its frames still arrive */
+	uint32_t gen;              /* of the connection: frames of earlier ones are lost */
 	bool cut;
 	bool hold; /* frames sent into a cut arrive when it heals, as in TCP; else they are lost */
 	uint64_t last_us; /* arrival of the last frame, to keep the stream's order */
@@ -349,7 +352,8 @@ struct sim_node {
 	struct sim *sim;
 	uint64_t id;
 	enum sim_presence presence;
-	struct node *node; /* owned; NULL unless UP or PAUSED */
+	char addr[RAFT_ADDR_MAX]; /* where it listens; empty: it has no address */
+	struct node *node;        /* owned; NULL unless UP or PAUSED */
 	struct env env;
 	struct node_options options;
 	struct raft_config boot; /* owned: the configuration of the first start */
@@ -430,6 +434,25 @@ void cluster_change(struct sim_node *at, enum raft_change change, uint64_t id);
 /* Begin and end a turn. Everything that happens to a node happens in a turn. */
 bool turn_begin(struct sim_node *n);
 void turn_end(struct sim_node *n);
+
+/* --- addresses (addresses.c) --------------------------------------------------------- */
+
+struct sim_operator {
+	uint64_t replaced;  /* the server that is being replaced; 0: none */
+	uint64_t successor; /* of that one */
+	uint64_t sleeper;   /* stays down meanwhile; 0: none */
+	unsigned n_addresses;
+	bool to_ask[SIM_IDS_MAX + 1]
+		   [SIM_IDS_MAX + 1]; /* [at][of]: a move that is still to be told */
+};
+
+/* Give a server an address, unless it has one: that of a server that is gone, or a new one. */
+void addresses_give(struct sim_node *n);
+/* Do the addresses and moves that both know allow a stream from `a` to `b`? Not within a turn. */
+bool addresses_connect(struct sim_node *a, struct sim_node *b);
+void addresses_start(struct sim *s);
+/* Do all nodes and clients have each server's true address? There must be a leader. */
+bool addresses_are_well(struct sim *s, char *why, size_t size);
 
 /* --- clients (clients.c) ------------------------------------------------------------- */
 
@@ -829,6 +852,7 @@ enum sim_bias {
 	BIAS_ORDER,
 	BIAS_SLOTS,
 	BIAS_MEMBERS,
+	BIAS_REPLACEMENTS,
 	BIAS_TAKEOVERS,
 	BIAS_SESSIONS,
 	BIASES,
@@ -908,6 +932,7 @@ struct sim {
 	struct net net;
 	struct sim_node nodes[SIM_IDS_MAX + 1]; /* by id */
 	struct wall_clocks wall_clocks;
+	struct sim_operator ops;
 	bool had_low_space; /* a disk was nearly full at some time */
 	uint64_t next_id;   /* next id that was never used */
 	struct sim_client clients[SIM_CLIENTS_MAX];

@@ -94,6 +94,7 @@ unit_tests = [
   ['node/node', 'core', [], node_world],
   ['node/node_events', 'core', [], node_world],
   ['node/node_members', 'core', [], node_world],
+  ['node/node_moves', 'core', [], node_world],
   ['node/node_snapshot', 'core', [], node_world],
   ['node/problem_table', 'core'],
   ['node/queue_ahead', 'core', [], node_world],

@@ -54,6 +54,7 @@ const sentences = {
 	'client.joined': (e) => ['The client ', name(machine(e)), ' has come'],
 	'client.left': (e) => ['The client ', name(machine(e)), ' has gone'],
 	'member.added': (e) => `${subject(e.node, e.host)} at ${e.addr} is a member now`,
+	'member.moved': (e) => `${subject(e.node, e.host)} has moved to ${e.addr}`,
 	'member.promoted': (e) => `${subject(e.node, e.host)} has a vote now`,
 	'member.removed': (e) => `${subject(e.node, e.host)} is no member any more`,
 	'node.started': (e) => `${subject(e.node, e.host)} has started, with coordfs ${e.version}`,

@@ -78,6 +78,8 @@ static void welcome(struct channel *c, const Channel__Hello *of)
 	w.abandoned = of->attempt;
 	w.process = of->process;
 	w.lanes = of->lanes;
+	w.knows_moves = of->knows_moves;
+	w.arrived = of->arrived;
 	channel_send_message(c, &w.base);
 	channel_flush(c);
 }

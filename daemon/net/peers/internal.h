@@ -5,6 +5,7 @@
  *   port.c      who may come in: requests and new channels
  *   peer.c      the channel to one other node
  *   rivals.c    copies of a node
+ *   moved.c     nodes that have a new address
  *   forward.c   channels between two other nodes
  *   renewal.c   changes the secret while everything runs
  *
@@ -43,11 +44,15 @@ struct peer {
 	char addr[RAFT_ADDR_MAX];
 	/* One reference. NULL: peers_set() has not named the node, which is only listened to. */
 	struct resolver *resolver;
+	Channel__Move move; /* its last one; `number` 0: it has never moved */
+	/* One reference, or NULL: the address of the channel's process while moved_is_awaited(). */
+	struct resolver *former;
 	uv_timer_t timer; /* for the next attempt */
 
 	struct channel *channel; /* owned; NULL: none */
 	uint64_t via;            /* the node that forwards `channel`; 0: none */
 	uint64_t process;        /* at the other end of `channel`; 0: it has not said */
+	uint64_t arrived;        /* as that process has said */
 	bool announced;          /* events.up has been called for `channel` */
 	uint64_t since_ms;       /* when `channel` began, or the last one ended */
 	uint64_t heard_ms;       /* the last frame or piece; at first, when `channel` began */
@@ -56,6 +61,7 @@ struct peer {
 
 	struct channel *dial; /* owned: an attempt that has no answer yet; NULL: none */
 	uint64_t dial_via;
+	bool dials_former;       /* `dial` goes to `former` */
 	bool greeted;            /* `dial` has sent its Hello */
 	uint64_t attempt;        /* of this node's last Hello */
 	uint64_t abandoned;      /* an attempt that the peer has given up */
@@ -89,8 +95,12 @@ bool peer_is_direct(const struct peer *o);
 void peer_send(struct peer *o, const void *frame, size_t len);
 /* Dial the peer's address now, in place of an attempt that is under way. */
 void peer_dial_again(struct peer *o);
-/* What each Hello to this peer has. */
-Channel__Hello peer_hello(const struct peer *o);
+/* Give up the attempt and the probe that are under way, and begin new ones soon. */
+void peer_start_over(struct peer *o);
+/* There must be a channel. */
+void peer_end_channel(struct peer *o, const char *reason);
+/* What each Hello to this peer has. It borrows from `o`. */
+Channel__Hello peer_hello(struct peer *o);
 
 /* --- whether a peer can be dialled (probe.c) --------------------------------------------- */
 
@@ -105,6 +115,21 @@ void probe_close(struct probe *p);
 bool rival_refuse(struct peer *o, struct channel *c, const Channel__Hello *hello);
 /* This process has answered at the peer's address. Call it before the channel is adopted. */
 void rivals_judge(struct peer *o, uint64_t process);
+
+/* --- nodes that have a new address (moved.c) --------------------------------------------- */
+
+/* Take the peer's address and its last move from `s`. */
+void moved_set(struct peer *o, const struct raft_server *s);
+/* May this process, whose directory has arrived after that move, be the peer? */
+bool moved_admits(const struct peer *o, uint64_t process, uint64_t arrived);
+/* Refuses the channel if its Hello is from a process that may not. */
+bool moved_refuse(struct peer *o, struct channel *c, const Channel__Hello *hello);
+/* Is there a channel to a process that has not arrived after the peer's last move? */
+bool moved_is_awaited(const struct peer *o);
+/* A handshake has told of a move of node `id`. `move` may be NULL. */
+void moved_hear(struct peers *p, uint64_t id, const Channel__Move *move, bool dialled_there);
+/* Take this node's own last move from `self`. */
+void moved_set_own(struct peers *p, const struct raft_server *self);
 
 /* --- channels between two other nodes (forward.c) ---------------------------------------- */
 
@@ -158,9 +183,13 @@ struct peers {
 	struct tracer trace;
 	uint64_t id;
 	uint8_t uuid[16];
-	uint64_t process; /* random: tells this process from others with the same directory */
-	const char *dir;  /* borrowed; may be NULL */
-	char *secret;     /* owned; may have several lines */
+	uint64_t process;       /* random: tells this process from others with the same directory */
+	uint64_t arrived;       /* as in peers_options */
+	Channel__Move own_move; /* `number` 0: there is none */
+	char own_addr[RAFT_ADDR_MAX]; /* of `own_move` */
+	bool has_moves;               /* a server has moved, so older releases are refused */
+	const char *dir;              /* borrowed; may be NULL */
+	char *secret;                 /* owned; may have several lines */
 	struct tls tls;
 	struct certs *certs;     /* of `tls`, for channels; one reference */
 	char *hosts;             /* owned; for tls_init() */

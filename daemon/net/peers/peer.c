@@ -94,6 +94,11 @@ static void on_ended(void *ctx, struct channel *c, enum peer_fault fault, const 
 	pause_and_dial(o);
 }
 
+void peer_end_channel(struct peer *o, const char *reason)
+{
+	on_ended(o, o->channel, PEER_BREAKS_OFF, reason);
+}
+
 static void on_busy(void *ctx, struct channel *c, bool ordered)
 {
 	struct peer *o = ctx;
@@ -104,7 +109,8 @@ static void on_busy(void *ctx, struct channel *c, bool ordered)
 	}
 }
 
-static void adopt(struct peer *o, struct channel *c, uint64_t via, uint64_t process)
+static void adopt(
+	struct peer *o, struct channel *c, uint64_t via, uint64_t process, uint64_t arrived)
 {
 	static const struct channel_events events = {
 		.frame = on_frame, .ended = on_ended, .busy = on_busy};
@@ -120,6 +126,7 @@ static void adopt(struct peer *o, struct channel *c, uint64_t via, uint64_t proc
 	o->channel = c;
 	o->via = via;
 	o->process = process;
+	o->arrived = arrived;
 	o->announced = false;
 	o->since_ms = o->heard_ms = now_ms(o);
 	o->refused_status = 0;
@@ -148,7 +155,9 @@ void peer_accept(struct peer *o, struct channel *c, const Channel__Hello *hello)
 {
 	Channel__Welcome welcome = CHANNEL__WELCOME__INIT;
 
-	if (rival_refuse(o, c, hello)) {
+	/* A directory that has arrived after a later move has replaced that of the channel. */
+	if (moved_refuse(o, c, hello) ||
+		(hello->arrived <= o->arrived && rival_refuse(o, c, hello))) {
 		return;
 	}
 	if ((o->greeted && wins(o, hello)) || hello->attempt == o->abandoned) {
@@ -160,11 +169,13 @@ void peer_accept(struct peer *o, struct channel *c, const Channel__Hello *hello)
 	welcome.abandoned = o->attempt;
 	welcome.process = o->peers->process;
 	welcome.lanes = true;
+	welcome.knows_moves = true;
+	welcome.arrived = o->peers->arrived;
 	channel_send_message(c, &welcome.base);
 	channel_flush(c);
 	channel_use_lanes(c);
 	o->peers->was_dialled = true;
-	adopt(o, c, hello->via, hello->process);
+	adopt(o, c, hello->via, hello->process, hello->arrived);
 }
 
 void peer_send(struct peer *o, const void *frame, size_t len)
@@ -200,6 +211,7 @@ static void refused(struct peer *o, unsigned status)
 		{401, PEER_OTHER_SECRET, "it has another secret"},
 		{409, PEER_NOT_ADMITTED,
 			"it does not admit this node (removed, or another data directory)"},
+		{410, PEER_EXPECTS_MOVE, "it expects this node at a new address"},
 		{426, PEER_OTHER_FORMAT,
 			"it speaks another format. If its release is older than "
 			"0.5.0, " WIRE_UPGRADE_ADVICE},
@@ -274,7 +286,7 @@ static void on_dial_ended(void *ctx, struct channel *c, enum peer_fault fault, c
 	}
 }
 
-Channel__Hello peer_hello(const struct peer *o)
+Channel__Hello peer_hello(struct peer *o)
 {
 	Channel__Hello hello = CHANNEL__HELLO__INIT;
 
@@ -284,6 +296,15 @@ Channel__Hello peer_hello(const struct peer *o)
 	hello.to = o->id;
 	hello.process = o->peers->process;
 	hello.lanes = true;
+	hello.knows_moves = true;
+	hello.arrived = o->peers->arrived;
+	if (o->peers->own_move.number != 0) {
+		hello.own_move = &o->peers->own_move;
+	}
+	if (o->move.number != 0) {
+		hello.move = &o->move;
+		hello.to_process = o->channel != NULL ? o->process : 0;
+	}
 	return hello;
 }
 
@@ -293,6 +314,9 @@ static void on_dial_opened(void *ctx, struct channel *c)
 	Channel__Hello hello = peer_hello(o);
 
 	hello.via = o->dial_via;
+	if (o->dials_former) {
+		hello.move = NULL; /* the receiver has not arrived by being reached there */
+	}
 	hello.trial = o->channel != NULL && o->trial != SECRET_SETTLED;
 	hello.attempt = o->attempt = uv_hrtime();
 	o->greeted = true;
@@ -312,20 +336,25 @@ static void on_dial_answered(void *ctx, struct channel *c, const void *body, siz
 		pause_and_dial(o); /* the channel may have ended meanwhile */
 	} else if (w == NULL || w->status != MHD_HTTP_OK) {
 		refused(o, w != NULL ? w->status : 0);
-	} else if (!w->lanes) { /* a release before 0.3.0 */
+		moved_hear(p, p->id, w != NULL ? w->move : NULL, false);
+	} else if (!w->lanes || (p->has_moves && !w->knows_moves)) { /* too old a release */
 		refused(o, MHD_HTTP_UPGRADE_REQUIRED);
 	} else if (w->uuid.len != sizeof p->uuid ||
 		   !p->events.admit(p->events.ctx, o->id, w->uuid.data)) {
 		dial_close(o);
 		o->fault = PEER_BREAKS_OFF; /* its own attempts are refused, and its log says why */
 		peer_wake(o, UNWELCOME_MS);
+	} else if (!moved_admits(o, w->process, w->arrived)) {
+		dial_close(o);
+		o->fault = PEER_BREAKS_OFF;
+		pause_and_dial(o);
 	} else {
 		o->abandoned = w->abandoned;
 		if (o->dial_via == 0) {
 			rivals_judge(o, w->process);
 		}
 		channel_use_lanes(c);
-		adopt(o, TAKE(o->dial), o->dial_via, w->process);
+		adopt(o, TAKE(o->dial), o->dial_via, w->process, w->arrived);
 	}
 	channel__welcome__free_unpacked(w, NULL);
 }
@@ -334,10 +363,23 @@ static void dial(struct peer *o, const struct peer *via)
 {
 	static const struct channel_events events = {
 		.opened = on_dial_opened, .frame = on_dial_answered, .ended = on_dial_ended};
+	struct resolver *where = (via != NULL ? via : o)->resolver;
 
+	/* Only the address from before a move shows whether the channel's process still runs. */
+	o->dials_former = via == NULL && moved_is_awaited(o) && o->former != NULL;
 	o->dial_via = via != NULL ? via->id : 0;
 	o->dial = channel_dial(
-		o->peers->loop, (via != NULL ? via : o)->resolver, o->peers->certs, &events, o);
+		o->peers->loop, o->dials_former ? o->former : where, o->peers->certs, &events, o);
+}
+
+void peer_start_over(struct peer *o)
+{
+	dial_close(o);
+	if (o->probe != NULL) {
+		probe_close(o->probe);
+		o->probe = probe_open(o);
+	}
+	peer_wake(o, 0);
 }
 
 void peer_dial_again(struct peer *o)
@@ -394,6 +436,7 @@ struct peer *peer_get(struct peers *p, uint64_t id)
 		o->peers = p;
 		o->pause_ms = PAUSE_MIN_MS;
 		o->since_ms = now_ms(o);
+		channel__move__init(&o->move);
 		o->forward_ms = o->since_ms + FORWARD_AFTER_MS;
 		(void)uv_timer_init(p->loop, &o->timer); /* cannot fail */
 		o->timer.data = o;
@@ -414,5 +457,6 @@ void peer_free(struct peer *o)
 	channel_close(TAKE(o->channel));
 	probe_close(o->probe);
 	resolver_unref(o->resolver);
+	resolver_unref(o->former);
 	uv_close((uv_handle_t *)&o->timer, on_closed);
 }

@@ -23,20 +23,19 @@ void peers_set(struct peers *p, const struct raft_config *config)
 		return;
 	}
 	HASH_ITER (hh, p->all, o, next) {
-		const struct raft_server *s = raft_config_find(config, o->id);
-
-		if (o->resolver != NULL && (s == NULL || strcmp(s->addr, o->addr) != 0)) {
+		if (o->resolver != NULL && raft_config_find(config, o->id) == NULL) {
 			peer_free(o);
 		}
 	}
+	p->has_moves = false;
 	for (size_t i = 0; i < config->n; i++) {
 		const struct raft_server *s = &config->servers[i];
 
-		o = s->id != p->id ? peer_get(p, s->id) : NULL;
-		if (o != NULL && o->resolver == NULL) {
-			memcpy(o->addr, s->addr, sizeof o->addr);
-			o->resolver = resolver_new(p->dir, s->id, s->addr);
-			peer_wake(o, 0);
+		p->has_moves = p->has_moves || s->move != 0;
+		if (s->id != p->id) {
+			moved_set(peer_get(p, s->id), s);
+		} else {
+			moved_set_own(p, s);
 		}
 	}
 }
@@ -189,6 +188,7 @@ int peers_open(uv_loop_t *loop, const struct peers_options *o, const struct peer
 	p->events = *events;
 	p->trace = o->trace;
 	p->id = o->id;
+	p->arrived = o->arrived;
 	p->dir = o->dir;
 	p->clients = o->clients;
 	memcpy(p->uuid, o->uuid, sizeof p->uuid);

@@ -53,6 +53,8 @@ struct peers_events {
 	/* Node `by` has found another process at this node's address: this one is a copy. NULL:
 	 * not wanted. */
 	void (*is_copy)(void *ctx, uint64_t by);
+	/* As node_told_move(). NULL: this process never arrives. */
+	uint64_t (*moved)(void *ctx, const struct raft_server *told, bool dialled_there);
 	/* The cluster's time, by which invitations expire; 0: it is not known yet. */
 	uint64_t (*unix_ms)(void *ctx);
 };
@@ -60,7 +62,8 @@ struct peers_events {
 struct peers_options {
 	uint64_t id;
 	uint8_t uuid[16];
-	const char *dir; /* keeps the addresses of peers; borrowed for good; NULL: nothing does */
+	uint64_t arrived; /* of this node, as in struct raft_server */
+	const char *dir;  /* keeps the addresses of peers; borrowed for good; NULL: nothing does */
 	const char *listen; /* host:port; port 0 is not allowed. NULL: this node only dials */
 	const char *addr;   /* HOST:PORT where others reach this node; NULL: as `listen` */
 	const char *http;   /* HOST:PORT where clients reach the API; NULL: they do not */
@@ -89,7 +92,8 @@ struct httpd_tls peers_tls(const struct peers *p);
 /* The certificate by which browsers recognise the nodes. Borrowed likewise. */
 const char *peers_browser_authority(const struct peers *p);
 
-/* Keep channels to these servers, except this node. Frames to others are dropped. */
+/* Keep channels to these servers, except this node. Frames to others are dropped. A new address
+ * alone ends no channel: see moved.c. */
 void peers_set(struct peers *p, const struct raft_config *config);
 /* Queue a whole frame (header and body; copied). It is sent at peers_flush(). */
 void peers_send(struct peers *p, uint64_t to, const void *frame, size_t len);

@@ -45,6 +45,8 @@ static const struct refusal other_format = {
 	MHD_HTTP_UPGRADE_REQUIRED, "format", "the format is missing or not the one of this node"};
 static const struct refusal too_old = {MHD_HTTP_UPGRADE_REQUIRED, "format",
 	"a release before 0.5.0 cannot connect: " WIRE_UPGRADE_ADVICE};
+static const struct refusal knows_no_moves = {MHD_HTTP_UPGRADE_REQUIRED, "format",
+	"a member has moved, which a release up to 0.7.0 cannot follow: upgrade that node"};
 static const struct refusal not_admitted = {MHD_HTTP_CONFLICT, "not_admitted",
 	"this id and data directory are not a member of the cluster"};
 static const struct refusal misdirected = {MHD_HTTP_MISDIRECTED_REQUEST, "misdirected",
@@ -136,10 +138,13 @@ static const struct refusal *check_node(struct peers *p, const Channel__Hello *h
 	if (hello->id == 0 || hello->uuid.len != sizeof p->uuid) {
 		return &bad_identity;
 	}
+	if (hello->to != p->id && hello->via != p->id) {
+		return &misdirected;
+	}
 	if (hello->id == p->id || !p->events.admit(p->events.ctx, hello->id, hello->uuid.data)) {
 		return &not_admitted;
 	}
-	return hello->to == p->id || hello->via == p->id ? NULL : &misdirected;
+	return p->has_moves && !hello->knows_moves ? &knows_no_moves : NULL;
 }
 
 void port_turn_away(struct channel *c, unsigned status, const char *reason)
@@ -156,7 +161,10 @@ void port_turn_away(struct channel *c, unsigned status, const char *reason)
 static void turn_away(
 	struct peers *p, struct channel *c, const char *path, const struct refusal *why)
 {
-	trace_denial(p, channel_addr(c), path, why);
+	/* After a replacement, nodes dial the former member at this address for a while. */
+	if (why != &misdirected) {
+		trace_denial(p, channel_addr(c), path, why);
+	}
 	port_turn_away(c, why->status, why->message);
 }
 
@@ -169,6 +177,20 @@ static void greet_client(struct peers *p, struct channel *c, const Channel__Hell
 	}
 	if (why.message != NULL) {
 		turn_away(p, c, "/client", &why);
+	}
+}
+
+static void greet_node(struct peers *p, struct channel *c, const Channel__Hello *hello)
+{
+	moved_hear(p, hello->id, hello->own_move, false);
+	moved_hear(p, p->id, hello->move,
+		hello->via == 0 && (hello->to_process == 0 || hello->to_process == p->process));
+	if (p->closing) {
+		channel_close(c);
+	} else if (hello->trial) {
+		port_turn_away(c, MHD_HTTP_NO_CONTENT, "the secret is accepted");
+	} else {
+		peer_accept(peer_get(p, hello->id), c, hello);
 	}
 }
 
@@ -185,10 +207,8 @@ static void on_hello(void *ctx, struct channel *c, const void *body, size_t len)
 	} else if (hello == NULL || !channel_is_certified(c, p->certs) ||
 		   (why = check_node(p, hello)) != NULL) {
 		turn_away(p, c, "/peer", why);
-	} else if (hello->trial) {
-		port_turn_away(c, MHD_HTTP_NO_CONTENT, "the secret is accepted");
 	} else if (hello->to == p->id) {
-		peer_accept(peer_get(p, hello->id), c, hello);
+		greet_node(p, c, hello);
 	} else {
 		forward_begin(p, c, &hello);
 	}

@@ -83,7 +83,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: cannot be dialled at its address"
-          description: "Next step: check its name in DNS, its firewall and its --listen. If the name has a new IP address, stop and start coordd there. If its address is lost for good, run `coordctl leave` there, and let it join again."
+          description: "Next step: check its name in DNS, its firewall and its --listen. If the name has a new IP address, stop and start coordd there. If it has a new address, run `coordctl members move NODE HOST:PORT`, and stop and start coordd there. If it has none that all can reach, run `coordctl leave` there."
       - alert: CoordfsSingleServer
         expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="single_server"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
           or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="single_server"}, "node", "$1", "exported_node", "(.+)"))

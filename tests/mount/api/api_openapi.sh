@@ -203,6 +203,7 @@ operators_show_it() {
 	wait_until 20 health_is 3 503
 	{
 		each POST 503 '{"op":"remove","id":1}' "$token" /members
+		each POST 200 "{\"op\":\"move\",\"id\":1,\"addr\":\"localhost:$port\"}" "$token" /members
 		each POST 503 '{"lock_id":"stuck"}' "$token" /lock/break
 		each POST 503 '{"name":"farm"}' "$token" /token/create{,/http} /token/revoke{,/old}
 		each POST 503 '' "$token" /backup/saved

@@ -73,9 +73,11 @@ a_voter_whose_address_has_changed_is_a_problem() {
 	done
 	wait_until 20 ctl_on 3 status
 	expect_status 1 ctl_on 1 status --check
-	follow_advice "$n1" member_undialable leave 3
-	join_anew
+	advised "$n1" member_undialable 'members move NODE HOST:PORT'
+	ctl_on 1 members move n3 "$NET.33:$NET_PORT"
 	goes "$n1" member_undialable
+	ctl_on 3 leave
+	join_anew
 }
 
 a_lost_session_says_that_the_machine_stood_still() {

@@ -37,7 +37,7 @@ if [ -z "${COORDFS_OLDER:-}" ] && [ ! -e "$source/is-built" ]; then
 	fi
 fi
 exec 9<&-
-[ $# != 0 ] || set -- cluster/restart_mounted cluster/upgrade/mixed cluster/upgrade/compare cluster/upgrade/cron cluster/upgrade/store cluster/upgrade/protect cluster/restart_refused api/api_tokens inotify/inotify_kills
+[ $# != 0 ] || set -- cluster/restart_mounted cluster/upgrade/mixed cluster/upgrade/moves cluster/upgrade/compare cluster/upgrade/cron cluster/upgrade/store cluster/upgrade/protect cluster/restart_refused api/api_tokens inotify/inotify_kills
 for test; do
 	COORDFS_OLDER=${COORDFS_OLDER:-$source/build} "tests/mount/$test.sh" | sed -u -E "s/^(ok|not ok|skip) ${test##*/}/\1 upgrade/"
 done

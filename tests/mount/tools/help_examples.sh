@@ -214,6 +214,9 @@ those_that_run_the_cluster_work() {
 	wait_until 10 members 'map(.voter) == [true, false]'
 	example "members promote"
 	wait_until 10 members 'map(.voter) == [true, true]'
+	example "members move"
+	wait_until 10 members '.[1].addr == "n5:7101"'
+	ctl members move 2 n2:7101
 	example "members add"
 	wait_until 10 members 'length == 3'
 	example "members remove"

@@ -98,7 +98,7 @@ the_commands_can_be_repeated() {
 	members '.nodes | length == 3'
 	on 1 coordctl init --address n1
 	expect_failure on 1 coordctl init --address n5 2>"$work/refused"
-	grep "the address of a node cannot change: this one has n1:7101" "$work/refused"
+	grep "this node has the address n1:7101. To change it, run 'coordctl members move 1 n5:7101'" "$work/refused"
 }
 
 # refused TOKEN REASON: is machine 4 refused?

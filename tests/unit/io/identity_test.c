@@ -169,6 +169,26 @@ static void stored_identity_is_loaded_again(void **state)
 	identity_fini(&i);
 }
 
+static void moves_are_stored_with_all_their_bits(void **state)
+{
+	const struct tracer nobody = {0};
+	struct raft_server self = {
+		.id = 3, .addr = "new:1", .move = UINT64_MAX, .arrived = UINT64_MAX - 1};
+	struct identity i;
+
+	store_node_3();
+	assert_int_equal(identity_load(dir, &i, err, ERR_BYTES), 0);
+	assert_int_equal(identity_arrived(&i), 0);
+	assert_int_equal(identity_set_moves(dir, &i, &(struct raft_config){1, &self}, &nobody), 0);
+	identity_fini(&i);
+	assert_int_equal(identity_load(dir, &i, err, ERR_BYTES), 0);
+	assert_int_equal(i.moves.n, 1);
+	assert_string_equal(i.moves.servers[0].addr, "new:1");
+	assert_int_equal(i.moves.servers[0].move, UINT64_MAX);
+	assert_int_equal(identity_arrived(&i), UINT64_MAX - 1);
+	identity_fini(&i);
+}
+
 static void missing_identity_is_not_a_damaged_one(void **state)
 {
 	struct identity i;
@@ -355,6 +375,7 @@ int main(void)
 		AT(list_that_makes_no_sense_is_refused),
 		AT(address_has_a_host_and_a_port_and_fits),
 		AT(stored_identity_is_loaded_again),
+		AT(moves_are_stored_with_all_their_bits),
 		AT(missing_identity_is_not_a_damaged_one),
 		AT(condemned_directory_is_refused_for_good),
 		AT(damaged_identity_is_refused),

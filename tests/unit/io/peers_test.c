@@ -492,6 +492,50 @@ static void a_channel_that_reaches_another_node_is_refused(void **state)
 	assert_int_equal(a->ups, 0);
 }
 
+/* Node 1 hears that node 2 has moved to the address of node 3, at which nothing listens. */
+static void hear_of_move(struct fixture *f, uint64_t move, uint64_t arrived)
+{
+	struct raft_server moved = {.id = 2, .voter = true, .move = move, .arrived = arrived};
+
+	memcpy(moved.addr, f->nodes[3].addr, sizeof f->nodes[3].addr);
+	peers_set(f->nodes[1].peers, &(struct raft_config){1, &moved});
+}
+
+static void connect_before_move(struct fixture *f)
+{
+	start(&f->nodes[1]);
+	start(&f->nodes[2]);
+	CONNECT_TO(&f->nodes[1], 2);
+	CONNECT_TO(&f->nodes[2], 1);
+	AWAIT(f, f->nodes[1].ups == 1 && f->nodes[2].ups == 1);
+}
+
+static void a_process_that_ran_at_its_move_goes_on_until_another_one_arrives(void **state)
+{
+	struct fixture *f = *state;
+
+	connect_before_move(f);
+	hear_of_move(f, 2, 0);
+	send_frame(&f->nodes[2], 1, 1, 1);
+	peers_flush(f->nodes[2].peers);
+	AWAIT(f, f->nodes[1].frames[2] == 1);
+	hear_of_move(f, 2, 2);
+	AWAIT(f, traced(&f->nodes[2], "status=410") == 1);
+	assert_int_equal(f->nodes[1].ups, 1);
+}
+
+/* Node 1 was away during the move, and has met the copy that was left behind first. */
+static void a_process_at_the_old_address_of_a_stopped_server_loses_its_channel(void **state)
+{
+	struct fixture *f = *state;
+
+	connect_before_move(f);
+	hear_of_move(f, 2 | RAFT_MOVE_WHILE_AWAY, 0);
+	AWAIT(f, traced(&f->nodes[2], "status=410") == 1);
+	assert_int_equal(peers_fault(f->nodes[2].peers, 1), PEER_EXPECTS_MOVE);
+	assert_int_equal(f->nodes[1].ups, 1);
+}
+
 static void a_channel_to_a_removed_peer_ends(void **state)
 {
 	struct fixture *f = *state;
@@ -838,6 +882,8 @@ int main(void)
 		IN_FIXTURE(many_wrong_secrets_make_one_line_a_second),
 		IN_FIXTURE(a_node_that_is_not_admitted_gets_in_when_it_is),
 		IN_FIXTURE(a_channel_that_reaches_another_node_is_refused),
+		IN_FIXTURE(a_process_that_ran_at_its_move_goes_on_until_another_one_arrives),
+		IN_FIXTURE(a_process_at_the_old_address_of_a_stopped_server_loses_its_channel),
 		IN_FIXTURE(a_channel_to_a_removed_peer_ends),
 		IN_FIXTURE(a_channel_ends_that_is_reset_before_all_is_read),
 		IN_FIXTURE(a_channel_that_breaks_during_a_turn_is_renewed),

@@ -165,6 +165,20 @@ static int env_save_owner(void *ctx, const struct node_owner *owner)
 	return 0;
 }
 
+static int env_save_moves(void *ctx, const struct raft_config *moves)
+{
+	struct box *b = ctx;
+
+	if (b->moves_fail) {
+		return -EIO;
+	}
+	raft_config_fini(&b->moves);
+	for (size_t i = 0; i < moves->n; i++) {
+		raft_config_insert(&b->moves, &moves->servers[i]);
+	}
+	return 0;
+}
+
 static uint64_t config_bytes(const struct box *b)
 {
 	uint64_t len;
@@ -352,6 +366,7 @@ void disk_clear(struct box *b)
 	b->snapshot_len = 0;
 	b->snapshot_index = b->snapshot_term = 0;
 	b->n_owners = 0;
+	raft_config_fini(&b->moves);
 }
 
 void disk_begin_at(struct box *b, uint64_t index, uint64_t term)
@@ -384,6 +399,7 @@ void disk_env(struct env *env)
 	env->log_reset = env_log_reset;
 	env->save_vote = env_save_vote;
 	env->save_owner = env_save_owner;
+	env->save_moves = env_save_moves;
 	env->snap_begin = env_snap_begin;
 	env->snap_append = env_snap_append;
 	env->snap_finish = env_snap_finish;

@@ -262,6 +262,7 @@ void restart(struct world *w, uint64_t id)
 	memcpy(o.uuid, b->uuid, sizeof o.uuid);
 	start.owners = b->owners;
 	start.n_owners = b->n_owners;
+	start.moves = &b->moves;
 	start.raft.term = b->term;
 	start.raft.vote = b->vote;
 	start.raft.config = &b->boot;
@@ -488,6 +489,7 @@ void world_free(struct world *w)
 		disk_clear(b);
 		free(b->entries);
 		raft_config_fini(&b->boot);
+		raft_config_fini(&b->moves);
 		raft_config_fini(&b->streams);
 		wire_buf_fini(&b->own);
 		wire_buf_fini(&b->incoming);

@@ -57,6 +57,8 @@ struct box {
 	struct node_owner owners[NODES_MAX];
 	size_t n_owners;
 	bool owners_fail; /* env->save_owner() fails */
+	struct raft_config moves;
+	bool moves_fail; /* env->save_moves() fails */
 
 	struct disk_op *ops; /* queued, not yet carried out */
 	struct wire_buf own; /* the snapshot being taken */

@@ -556,7 +556,8 @@ static void answer_to_a_removal_may_be_lost(void **state)
 	assert_changed(&c, 0);
 }
 
-/* Two streams to one node would replace each other for ever. */
+/* A stream names its receiver, so those to several members at one address do not disturb each
+ * other. */
 static void replacement_takes_over_the_address(void **state)
 {
 	struct world *w = *state;
@@ -570,12 +571,11 @@ static void replacement_takes_over_the_address(void **state)
 	assert_changed(&c, 0);
 	assert_non_null(raft_config_find(&w->boxes[1].streams, 3)); /* it is told */
 	id = add(w, 1, addr);
-	assert_null(raft_config_find(&w->boxes[1].streams, 3));
+	assert_non_null(raft_config_find(&w->boxes[1].streams, 3));
 	assert_non_null(raft_config_find(&w->boxes[1].streams, id));
 	ask(w, 1, RAFT_REMOVE, id, NULL, &c);
 	pass(w, 1000);
 	assert_changed(&c, 0);
-	assert_null(raft_config_find(&w->boxes[1].streams, 3));
 	assert_non_null(raft_config_find(&w->boxes[1].streams, id)); /* it is told too */
 }
 

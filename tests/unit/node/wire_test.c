@@ -609,6 +609,32 @@ static void contacts_have_an_address(void **state)
 	assert_int_equal(decode_message(&w), -EBADMSG);
 }
 
+static void moves_in_contacts_are_checked(void **state)
+{
+	char addr[] = "a:1";
+	Wire__Frame w = WIRE__FRAME__INIT;
+	Wire__Contact c = WIRE__CONTACT__INIT;
+	Wire__RaftServer move = WIRE__RAFT_SERVER__INIT, *moves[RAFT_SERVERS_MAX + 1];
+
+	for (size_t i = 0; i < ARRAY_SIZE(moves); i++) {
+		moves[i] = &move;
+	}
+	w.body_case = WIRE__FRAME__BODY_CONTACT;
+	w.contact = &c;
+	c.addr = addr;
+	c.moves = moves;
+	c.n_moves = RAFT_SERVERS_MAX;
+	move.id = move.move = move.arrived = 1;
+	assert_int_equal(decode_message(&w), -EBADMSG); /* no address */
+	move.addr = addr;
+	assert_int_equal(decode_message(&w), 0);
+	move.arrived++;
+	assert_int_equal(decode_message(&w), -EBADMSG);
+	move.move++;
+	c.n_moves++;
+	assert_int_equal(decode_message(&w), -EBADMSG);
+}
+
 /* A frame is one field with a length, so no part of it is a frame. */
 static void a_frame_cut_anywhere_is_refused(void **state)
 {
@@ -786,6 +812,7 @@ int main(void)
 		cmocka_unit_test(member_changes_are_checked),
 		cmocka_unit_test(answers_to_member_changes_have_positive_errors),
 		cmocka_unit_test(contacts_have_an_address),
+		cmocka_unit_test(moves_in_contacts_are_checked),
 		cmocka_unit_test(a_frame_cut_anywhere_is_refused),
 		cmocka_unit_test(any_byte_may_be_wrong),
 		cmocka_unit_test(random_bytes_are_survived),

@@ -157,6 +157,77 @@ a_machine_is_replaced() {
 	evening
 }
 
+clients_know() { # ADDRESS
+	local i
+	for i in "${CLIENTS[@]}"; do
+		wait_until 30 at "$i" sh -c "tail -n 1 /var/lib/coordfs/servers | grep -F $1"
+	done
+}
+
+# gets_its_name_back SERVER ADDRESS: the other days know the servers as n1 to n3.
+gets_its_name_back() {
+	at "$1" systemctl stop coordd
+	at $(($1 % 3 + 1)) coordctl members move "$2" "n$1:7101"
+	at "$1" systemctl start coordd
+	all_become_ready
+}
+
+number_of() { at "$1" cat /mnt/coord/status/raft | jq -e .id; } # SERVER
+
+# The new machine takes the place of the old one in the network, but the server listens only at a second address, n4.
+a_server_moves_to_another_machine() {
+	local i number
+	morning 3
+	number=$(number_of 3)
+	run 3 move-stop
+	at 3 mv server.tar /shared/
+	discard_machine 3
+	new_machine 3
+	ip -n "$(host 3)" addr replace "$NET.44/24" dev eth0
+	for i in "${MOUNTED[@]}"; do
+		at "$i" sh -c "echo $NET.44 n4 >>/etc/hosts"
+	done
+	run 1 move-member
+	at 3 mv /shared/server.tar .
+	run 3 move-start
+	all_become_ready
+	expect_equal "$number" "$(number_of 3)" "the number of the server"
+	clients_know n4:7101
+	gets_its_name_back 3 n4
+	equip_server 3
+	equip_mounted 3
+	evening
+}
+
+# On the servers, the old names lead nowhere until the cluster works again.
+all_servers_are_renumbered() {
+	local i commands
+	morning "${MACHINES[@]}"
+	commands=$(block renumber | sed "s/192\.0\.2/$NET/; s/move 3 /move $(number_of 3) /")
+	for i in "${SERVERS[@]}"; do
+		at "$i" sh -ec "systemctl stop coordd; rm -f /var/lib/coordfs/address.*; sed -i.old 's/^$NET\.\([123]\) /$NET.20\1 /' /etc/hosts"
+		ip -n "$(host "$i")" addr replace "$NET.1$i/24" dev eth0
+	done
+	for i in "${SERVERS[@]}"; do
+		at "$i" systemctl start coordd
+	done
+	for i in "${SERVERS[@]}"; do
+		at "$i" bash -ec "$commands"
+	done
+	all_become_ready
+	for i in "${CLIENTS[@]}"; do
+		at "$i" bash -ec "$(block renumber-client | sed "s/192\.0\.2/$NET/g")"
+	done
+	clients_know "$NET.13:7101"
+	for i in "${SERVERS[@]}"; do
+		at "$i" mv /etc/hosts.old /etc/hosts
+	done
+	for i in "${SERVERS[@]}"; do
+		gets_its_name_back "$i" "$NET.1$i"
+	done
+	evening
+}
+
 runs_installed_coordd() { at "$1" sh -c 'test "/proc/$(cat /var/lib/coordfs/coordd.pid)/exe" -ef /usr/bin/coordd'; } # MACHINE
 
 # The new package has the same programs under a higher version, since the guide may use what the last release lacks.
@@ -304,5 +375,6 @@ OTHER_DAYS=(
 	a_machine_reboots a_server_is_dead_for_minutes directories_of_values_are_removed_and_put_back a_data_directory_is_moved_away_and_put_back
 	all_servers_reboot_one_at_a_time a_machine_is_replaced all_machines_are_upgraded a_release_is_deployed
 	values_that_were_removed_by_mistake_come_back_from_a_backup a_server_cannot_start_for_a_while
+	a_server_moves_to_another_machine all_servers_are_renumbered
 )
 LAST_DAYS=(lost_servers_return_after_a_restore the_cluster_is_set_up_anew)
