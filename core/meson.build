@@ -128,6 +128,7 @@ core_sources = files(
   'queues/owner.c',
   'queues/page.c',
   'queues/page_ended.c',
+  'queues/pauses.c',
   'queues/pop.c',
   'queues/pop_end.c',
   'queues/pop_events.c',

@@ -90,6 +90,8 @@
 #define WIRE_FORMAT_DAILY_RATE 10u
 /* Of failures on the machine of a worker that has no node. */
 #define WIRE_FORMAT_MACHINES 10u
+/* Of no command: members that apply it know QueueWant.only_new. */
+#define WIRE_FORMAT_ONLY_NEW 12u
 /* Of HTTP tokens in the state, and of several tokens of one name. */
 #define WIRE_FORMAT_HTTP_TOKENS 11u
 /* Of commands of clients whose bytes are in the store. */

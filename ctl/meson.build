@@ -79,6 +79,7 @@ ctl_sources = files(
   'queues/message.c',
   'queues/meter.c',
   'queues/missing.c',
+  'queues/pause.c',
   'queues/pool.c',
   'queues/push.c',
   'queues/queue.c',

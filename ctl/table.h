@@ -10,7 +10,7 @@
 
 #include "include/coordfs/util.h"
 
-#define TABLE_COLUMNS_MAX 10
+#define TABLE_COLUMNS_MAX 12
 
 struct cell;
 

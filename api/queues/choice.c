@@ -35,6 +35,9 @@ static void ask(struct choice *c, size_t i)
 	core_pop_backdate(at->pop, c->request.waited_ms);
 	core_pop_note_withheld(at->pop, c->request.withheld);
 	core_pop_set_worker(at->pop, &c->request.worker);
+	if (c->request.only_new) {
+		core_pop_only_new(at->pop);
+	}
 	if (c->request.for_lease) {
 		core_pop_for_lease(at->pop);
 	}

@@ -9,6 +9,7 @@
 struct choice_request {
 	struct core_wanted from; /* at least one queue */
 	bool wait;
+	bool only_new;      /* without `wait`: see core_pop_only_new() */
 	bool for_lease;     /* see core_pop_for_lease() */
 	uint64_t waited_ms; /* as for core_pop_backdate() */
 	struct core_worker worker;

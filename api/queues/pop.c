@@ -49,6 +49,8 @@ struct pop_request {
 	bool tells_queue;   /* the request has a list of names */
 	bool tells_delayed; /* an answer without a message counts the retries that are to come */
 	bool attends;       /* the client takes nothing, and only says that it is still a worker */
+	bool may_pause;     /* the request has "pause" */
+	uint64_t pause_ms;
 	bool base64;
 	uint64_t count; /* of a batch; 0: one message, without a list */
 	struct core_pop_lease lease;
@@ -162,6 +164,19 @@ static struct retries count_retries(const struct pop_request *p)
 	return sum;
 }
 
+static bool has_new_jobs(const struct pop_request *p)
+{
+	struct core_queue_info info;
+
+	for (size_t i = 0; i < p->wanted.from.n; i++) {
+		if (core_queue_info(p->api->o.core, p->wanted.from.queues[i], &info) &&
+			info.has_new_jobs) {
+			return true;
+		}
+	}
+	return false;
+}
+
 static void answer_none(struct pop_request *p)
 {
 	const struct retries now = count_retries(p);
@@ -178,6 +193,9 @@ static void answer_none(struct pop_request *p)
 			now.retrying + now.retried - MIN(p->before.retried, now.retried) +
 				p->before.unconfirmed +
 				(p->withheld.for_rate || p->withheld.for_machine));
+	}
+	if (p->attends && p->pause_ms > 0 && has_new_jobs(p)) {
+		json_bool(&j, "new_jobs", true);
 	}
 	if (p->withheld.for_rate) {
 		json_bool(&j, "rate_limited", true);
@@ -210,6 +228,9 @@ static void write_queue(
 	}
 	if (info->attr.keep_results_ms != 0) {
 		json_bool(j, "keep_results", true);
+	}
+	if (p->may_pause && info->unexplained > 0) {
+		json_u64(j, "unexplained", info->unexplained);
 	}
 }
 
@@ -621,6 +642,10 @@ static void wait_for_room(struct pop_request *p)
 static void attend(struct pop_request *p)
 {
 	core_queues_expect_worker(p->api->o.core, &p->wanted.from, p->wanted.worker.machine);
+	for (size_t i = 0; i < p->wanted.from.n && p->pause_ms > 0; i++) {
+		core_queue_note_pause(
+			p->api->o.core, p->wanted.from.queues[i], &p->wanted.worker, p->pause_ms);
+	}
 	p->before = count_retries(p);
 	answer_none(p);
 }
@@ -735,7 +760,9 @@ void api_queue_pop(struct api *a, struct http_request *r, const struct fields *f
 	if (!read_names(&want, f) || (api_has_lease(f) && !api_queue_lease(a, r, f, &ref))) {
 		return;
 	}
-	timeout_ms = api_timeout(r, f);
+	want.may_pause = fields_get(f, "pause") != NULL;
+	want.pause_ms = fields_value(f, "pause");
+	timeout_ms = want.pause_ms == 0 ? api_timeout(r, f) : 0;
 	want.count = fields_value(f, "count");
 	want.attends = want.count == 0 && fields_get(f, "count") != NULL;
 	want.base64 = fields_value(f, "encoding");
@@ -745,6 +772,7 @@ void api_queue_pop(struct api *a, struct http_request *r, const struct fields *f
 	want.lease.ttl_ms = api_cap_ttl(a, user.bearer, fields_ttl_ms(f));
 	want.wanted.worker = api_worker(a, r, f);
 	want.wanted.wait = timeout_ms > 0;
+	want.wanted.only_new = want.pause_ms > 0;
 	want.wanted.for_lease = api_has_lease(f);
 	want.wanted.waited_ms = http_waited_ms(r);
 	want.share = CONTAINER_OF(http_charged(r), struct api_share, http);

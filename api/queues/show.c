@@ -23,6 +23,9 @@ static void json_worker(struct json *j, const char *name, const struct core_queu
 		api_json_id(j, "id", w->id);
 	}
 	json_seconds(j, "age", w->age_ms);
+	if (w->pause_ms != 0) {
+		json_seconds(j, "pause", w->pause_ms);
+	}
 	json_close(j, '}');
 }
 
@@ -40,7 +43,7 @@ static void on_workers(void *arg, enum status st, const struct core_queue_counts
 		return;
 	}
 	j = api_begin();
-	json_u64(&j, "total", counts->in_flight + counts->consumers);
+	json_u64(&j, "total", counts->in_flight + counts->consumers + counts->pausing);
 	json_u64(&j, "running", counts->in_flight);
 	json_bool(&j, "expected", counts->expected);
 	json_open(&j, "workers", '[');

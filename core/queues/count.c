@@ -26,6 +26,7 @@ struct core_count {
 	uint64_t public_id; /* 0: the question is not about one message */
 	bool tells;         /* it is no question: a worker is expected */
 	uint64_t machine;   /* of that worker */
+	uint64_t pause_ms;  /* of that worker, which is in `workers` then; 0: none */
 	enum status status;
 	struct core_queue_counts counts;
 	struct core_queue_worker *workers; /* owned: those of `counts` */
@@ -96,6 +97,18 @@ void core_queues_expect_worker(struct core *c, const struct core_wanted *wanted,
 	for (size_t i = 0; i < wanted->n; i++) {
 		core_queue_expect_worker(c, wanted->queues[i], machine);
 	}
+}
+
+void core_queue_note_pause(
+	struct core *c, uint64_t queue, const struct core_worker *worker, uint64_t pause_ms)
+{
+	struct core_count *count = core_queue_count(c, queue, NULL, NULL);
+
+	count->tells = true;
+	count->machine = worker->machine;
+	count->pause_ms = pause_ms;
+	count->workers = xcalloc(1, sizeof *count->workers);
+	count->workers->worker = *worker;
 }
 
 void counts_repeat_expected(struct node *n, uint64_t owner)
@@ -181,6 +194,7 @@ static void ask(struct node *n, struct core_count *count)
 {
 	uint64_t owner = queue_owner(n, count->queue);
 	Wire__QueueCounts w = WIRE__QUEUE_COUNTS__INIT;
+	Wire__QueueWorker worker, *pausing = &worker;
 
 	if (state_queue_of_serial(n->state, count->queue) == NULL) {
 		over(count, ST_NOT_FOUND);
@@ -191,6 +205,11 @@ static void ask(struct node *n, struct core_count *count)
 		w.public_id = count->public_id;
 		w.expected = count->tells;
 		w.machine = count->machine;
+		if (count->pause_ms != 0) {
+			worker_pack(&count->workers->worker, pausing)->pause_ms = count->pause_ms;
+			w.workers = &pausing;
+			w.n_workers = 1;
+		}
 		count->asked = true;
 		count->over = count->tells;
 		node_send_frame(n, owner, WIRE_FRAME(QUEUE_COUNTS, queue_counts, &w));
@@ -204,6 +223,9 @@ void counts_frame(struct node *n, uint64_t from, const Wire__QueueCounts *w)
 	if (!w->answer && w->expected) {
 		if (owner_may_give_to(n, from, w->queue)) {
 			counts_note_worker(n, w->queue, machine_id(n, from, w->machine));
+			if (w->n_workers > 0) {
+				pauses_note(n, from, w->queue, w->workers[0]);
+			}
 		}
 		return;
 	}
@@ -212,7 +234,7 @@ void counts_frame(struct node *n, uint64_t from, const Wire__QueueCounts *w)
 		return;
 	}
 	DL_SEARCH_SCALAR(n->queues->counts, count, number, w->number);
-	if (count != NULL && !count->over) {
+	if (count != NULL && !count->over && !count->tells) {
 		count->workers = workers_read(w, &count->counts);
 		if (count->public_id == 0) {
 			remember(n, count);
@@ -245,6 +267,7 @@ void counts_tick(struct node *n)
 {
 	struct core_count *count;
 
+	pauses_forget(n, n->now_ms);
 	if (n->now_ms >= FRESH_MS) {
 		forget(n, n->now_ms - FRESH_MS);
 	}
@@ -288,6 +311,7 @@ void counts_fini(struct node *n)
 	struct core_count *count, *next;
 
 	forget(n, UINT64_MAX);
+	pauses_forget(n, UINT64_MAX);
 	DL_FOREACH_SAFE (n->queues->counts, count, next) {
 		free(count->workers);
 		free(count);

@@ -153,6 +153,7 @@ static void enter(struct node *n, struct delivery *d)
 	}
 	machine_count(n, d, 1);
 	d->of->n_no_wait += d->state == DELIVERY_WAITS && d->no_wait;
+	d->of->n_only_new += d->state == DELIVERY_WAITS && d->only_new;
 	d->of->n_flights += d->state == DELIVERY_FLIES;
 	d->of->n_ahead += is_ahead(d);
 	d->of->n_ended += d->state == DELIVERY_ENDED;
@@ -168,6 +169,7 @@ static void leave(struct node *n, struct delivery *d)
 	}
 	if (has_id(d)) {
 		HASH_DELETE(hh_id, n->queues->by_id, d);
+		pauses_note_return(n, d->of, d->id);
 	}
 	if (d->state == DELIVERY_WAITS) {
 		count_wait(n, d, -1);
@@ -175,6 +177,7 @@ static void leave(struct node *n, struct delivery *d)
 	machine_count(n, d, -1);
 	rate_end_offer(n, d);
 	d->of->n_no_wait -= d->state == DELIVERY_WAITS && d->no_wait;
+	d->of->n_only_new -= d->state == DELIVERY_WAITS && d->only_new;
 	d->of->n_flights -= d->state == DELIVERY_FLIES;
 	d->of->n_ahead -= is_ahead(d);
 	d->of->n_ended -= d->state == DELIVERY_ENDED;

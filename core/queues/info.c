@@ -33,6 +33,7 @@ void queue_describe(const struct node *n, const struct queue *q, struct core_que
 		.done = q->n_done,
 		.retrying = q->n_retrying,
 		.retried = q->n_retried,
+		.to_retry = queue_is_dead_letters(q) ? 0 : queue_to_retry(q),
 		.died = q->n_died,
 		.dropped_lines = q->n_dropped_lines,
 		.removed = q->n_removed,
@@ -46,12 +47,20 @@ void queue_describe(const struct node *n, const struct queue *q, struct core_que
 		ret_info->retrying += q->delayed->n_retrying;
 		ret_info->removed += q->delayed->n_removed;
 	}
+	if (ret_info->depth > 0 && pauses_are_passed(n, q)) {
+		ret_info->has_new_jobs = ret_info->depth > q->n_with_reason;
+		ret_info->unexplained = failing_unexplained(&q->failing, ret_info->to_retry);
+	}
 	if (l != NULL) {
 		/* Some may have gone: after the queue's timeout, another consumer got them. */
 		ret_info->leaving = MIN(l->n, ret_info->depth);
 		ret_info->leaving_bytes = MIN(l->bytes, ret_info->bytes);
 	}
 	if (ret_info->here) {
+		struct core_queue_counts counts = {0};
+
+		pauses_list(n, q->serial, NULL, 0, &counts);
+		ret_info->pausing = counts.pausing;
 		ret_info->counted = true;
 		ret_info->in_flight = (o == NULL ? 0 : o->n_flights) + HASH_COUNT(q->leased);
 		ret_info->consumers = o == NULL ? 0 : o->n_waits;
@@ -59,6 +68,7 @@ void queue_describe(const struct node *n, const struct queue *q, struct core_que
 		ret_info->counted = true;
 		ret_info->in_flight = told->counts.in_flight;
 		ret_info->consumers = told->counts.consumers;
+		ret_info->pausing = told->counts.pausing;
 	}
 }
 

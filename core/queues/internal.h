@@ -14,6 +14,7 @@
  *   retries.c   the owner chooses the machine for a retry
  *   lost_runs.c counts the deliveries that a node loses with its session
  *   machines.c  the owner notes which machines have workers on a queue
+ *   pauses.c    the owner lists the workers that pause after failures, and finds new jobs for them
  *   workers.c   which programs take messages, for reports
  *   sync.c      nodes list their pops to the owners: in each new view, and to repair losses
  *   look.c      lists messages for readers that do not take them
@@ -69,6 +70,8 @@
 struct store_fetch;
 struct queue_timers;
 struct queue_machines;
+struct queue_pauses;
+struct worker_pause;
 
 /* --- commands ------------------------------------------------------------------------------- */
 
@@ -150,6 +153,7 @@ struct core_pop {
 	bool spared;     /* FAILING, and the message goes to the end of the queue */
 	bool put_off;    /* FAILING, but no failure is counted */
 	bool for_lease;  /* see core_pop_for_lease() */
+	bool only_new;   /* see core_pop_only_new() */
 	bool awaits_log; /* GIVEN: as in QueueGive */
 	bool last_run;   /* from GIVEN on: see pop_last_run.c */
 	uint64_t last_run_seq; /* GIVEN: of its command */
@@ -230,6 +234,7 @@ struct delivery {
 	uint64_t reader; /* a reader of key.node; 0: one that does not read ahead */
 	bool ahead;      /* WAITS, FLIES */
 	bool no_wait;
+	bool only_new;      /* WAITS: as in QueueWant */
 	bool done;          /* FLIES: as in QueueHeldPop */
 	bool awaits_log;    /* WAITS, FLIES: as in QueueHeldPop */
 	bool confirmed;     /* the consumer has listed this delivery */
@@ -285,6 +290,7 @@ struct owned_queue {
 	bool dirty;               /* on queues->dirty: the turn must look at this queue */
 	uint64_t starting;        /* the last message whose key a command of this node frees */
 	uint64_t next_id;         /* each message below this id has a delivery or a delay */
+	uint64_t next_new_id;     /* each message below this id has failed, or is in flight */
 	uint64_t index;           /* serve nobody before this log index: consumers had applied it */
 	struct delivery *waits;   /* utlist, longest wait first; owned */
 	struct delivery *flights; /* utlist, in order of since_ms; owned */
@@ -293,7 +299,8 @@ struct owned_queue {
 	struct delivery *reserved; /* utlist, oldest first: RESERVED; owned */
 	struct delivery *tombs;    /* utlist: OVER; owned */
 	size_t n_waits;
-	size_t n_no_wait; /* of n_waits: consumers that do not wait for a push */
+	size_t n_no_wait;  /* of n_waits: consumers that do not wait for a push */
+	size_t n_only_new; /* of n_no_wait */
 	size_t n_flights;
 	size_t n_ahead; /* read ahead: flights, and waits with no_wait */
 	size_t n_ended;
@@ -427,11 +434,14 @@ struct queues {
 	struct delivery *by_key;
 	struct node_deliveries *by_node; /* uthash; owned */
 	struct delivery *by_id;
-	struct delivery *voided;         /* utlist by void_prev/void_next; borrowed */
-	struct queue_machines *machines; /* uthash; owned */
-	struct queue_machine *absent;    /* utlist: machines without deliveries, by seen_ms */
-	struct queue_timers *timers;     /* uthash; owned */
-	struct heap_node *timers_due;    /* of `timers`, by the cluster's clock */
+	struct delivery *voided;            /* utlist by void_prev/void_next; borrowed */
+	struct queue_machines *machines;    /* uthash; owned */
+	struct queue_machine *absent;       /* utlist: machines without deliveries, by seen_ms */
+	struct queue_pauses *pauses;        /* uthash; owned */
+	struct worker_pause *pauses_by_age; /* utlist, by the last notice; borrowed */
+	size_t n_pauses;
+	struct queue_timers *timers;  /* uthash; owned */
+	struct heap_node *timers_due; /* of `timers`, by the cluster's clock */
 	uint64_t last_timers;
 	bool timers_known;     /* `timers` has all queues with delays that this node owns */
 	uint64_t timers_jumps; /* of the cluster's clock, when the timers were made */
@@ -724,6 +734,20 @@ struct queue_machine *machines_of(const struct node *n, uint64_t queue);
 void machines_note_leased(struct node *n);
 /* Free the records of machines that have had no workers for a while before `now_ms`. */
 void machines_forget(struct node *n, uint64_t now_ms);
+
+/* pauses.c */
+/* Do workers in a pause get the jobs of this queue that have never failed? */
+bool pauses_are_passed(const struct node *n, const struct queue *q);
+/* Find such a job for this waiting consumer. */
+bool pauses_find_job(const struct node *n, const struct delivery *d, struct message *ret_message);
+/* The message may be free again. */
+void pauses_note_return(const struct node *n, struct owned_queue *o, uint64_t id);
+void pauses_note(struct node *n, uint64_t from, uint64_t queue, const Wire__QueueWorker *w);
+/* Count the workers in a pause, and append those that `workers` lacks, up to `most` in all. */
+void pauses_list(const struct node *n, uint64_t queue, struct core_queue_worker *workers,
+	size_t most, struct core_queue_counts *counts);
+/* Free the records of workers that have been silent for a while before `now_ms`. */
+void pauses_forget(struct node *n, uint64_t now_ms);
 
 /* retries.c */
 /* Choose the consumer for the message; at least one waits. NULL: reserve the message. */

@@ -77,6 +77,12 @@ void core_pop_note_withheld(struct core_pop *p, struct core_withheld *withheld)
 	p->withheld = withheld;
 }
 
+void core_pop_only_new(struct core_pop *p)
+{
+	ASSERT(!p->wait);
+	p->only_new = true;
+}
+
 void core_pop_interrupt(struct core *c, struct core_pop *p)
 {
 	struct node *n = node_of_core(c);
@@ -134,9 +140,9 @@ static bool wants_the_same(const struct core_pop *p, const struct core_pop *next
 {
 	return next != NULL && next->state == POP_QUEUED && next->queue == p->queue &&
 	       next->reader == p->reader && next->wait == p->wait && next->ahead == p->ahead &&
-	       next->for_lease == p->for_lease && next->asked_ms == p->asked_ms &&
-	       next->worker.machine == p->worker.machine && p->worker.name[0] == '\0' &&
-	       next->worker.name[0] == '\0';
+	       next->for_lease == p->for_lease && next->only_new == p->only_new &&
+	       next->asked_ms == p->asked_ms && next->worker.machine == p->worker.machine &&
+	       p->worker.name[0] == '\0' && next->worker.name[0] == '\0';
 }
 
 /* Ask for `p`, and for the pops behind it that want the same. Returns the next pop with work. */
@@ -163,6 +169,7 @@ static struct core_pop *send_want(struct node *n, struct core_pop *p)
 	w.reader = p->reader;
 	w.ahead = p->ahead;
 	w.for_lease = p->for_lease;
+	w.only_new = p->only_new;
 	w.worker = p->ahead ? NULL : worker_to_wire(&p->worker, &worker);
 	sync_soon(n);
 	node_send_frame(n, queue_owner(n, p->queue), WIRE_FRAME(QUEUE_WANT, queue_want, &w));

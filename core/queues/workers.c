@@ -181,6 +181,7 @@ void owner_counts(const struct node *n, uint64_t queue, struct core_queue_worker
 		.expected = counts_expect_worker(n, queue),
 		.workers = workers,
 		.n_workers = count};
+	pauses_list(n, queue, workers, most, ret_counts);
 }
 
 /* Returns their number, 0 or 1. */
@@ -225,6 +226,7 @@ void workers_answer(struct node *n, uint64_t to, const Wire__QueueCounts *questi
 		rows[i].node = workers[i].node;
 		rows[i].id = workers[i].id;
 		rows[i].age_ms = workers[i].age_ms;
+		rows[i].pause_ms = workers[i].pause_ms;
 		refs[i] = &rows[i];
 	}
 	w.queue = question->queue;
@@ -232,6 +234,7 @@ void workers_answer(struct node *n, uint64_t to, const Wire__QueueCounts *questi
 	w.answer = true;
 	w.in_flight = counts.in_flight;
 	w.consumers = counts.consumers;
+	w.pausing = counts.pausing;
 	w.newest_ms = counts.newest_ms;
 	w.expected = counts.expected;
 	w.workers = refs;
@@ -250,9 +253,11 @@ struct core_queue_worker *workers_read(
 		workers[i].node = w->workers[i]->node;
 		workers[i].id = w->workers[i]->id;
 		workers[i].age_ms = w->workers[i]->age_ms;
+		workers[i].pause_ms = w->workers[i]->pause_ms;
 	}
 	*ret_counts = (struct core_queue_counts){.in_flight = w->in_flight,
 		.consumers = w->consumers,
+		.pausing = w->pausing,
 		.newest_ms = w->newest_ms,
 		.expected = w->expected,
 		.workers = workers,

@@ -340,6 +340,7 @@ static void report_queue(struct json *j, const struct core_queue_info *info)
 	if (info->counted) {
 		json_u64(j, "in_hand", info->in_flight);
 		json_u64(j, "readers", info->consumers);
+		json_u64(j, "pausing", info->pausing);
 	}
 	for (size_t i = 0; i < QUEUE_SETTINGS_N; i++) {
 		report_setting(j, &queue_settings[i], &info->attr);
@@ -373,6 +374,8 @@ static void report_queues(const struct node *n, struct json *j)
 		report_queue(j, &info);
 		json_u64(j, "done", past_done(n, q));
 		json_u64(j, "retrying", q->n_retrying);
+		json_u64(j, "failed", past_failed(n, q));
+		json_u64(j, "to_retry", info.to_retry);
 		if (q->finished.bytes > 0) {
 			json_u64(j, "finished_bytes", q->finished.bytes);
 		}

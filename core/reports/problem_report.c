@@ -72,6 +72,12 @@ static cJSON *json_of(const struct node *n, const struct problem *p, const char 
 	}
 	(void)cJSON_AddStringToObject(json, "text", text);
 	(void)cJSON_AddStringToObject(json, "advice", advice);
+	if (p->job != 0) {
+		char id[24];
+
+		(void)snprintf(id, sizeof id, "%" PRIu64, p->job);
+		(void)cJSON_AddStringToObject(json, "job", id);
+	}
 	if (p->worker != NULL) {
 		add_worker(json, p->worker);
 	}

@@ -382,6 +382,14 @@ static const struct problem_row rows[PROBLEMS_] = {
 		.cause = "a message has waited for `--worry-after` (2 minutes), and the queue has "
 			 "no reader, or it has no `timeout` and every worker has been on one job "
 			 "for ten times that long. A queue that waits for its `rate` is not stuck"},
+	[PROBLEM_QUEUE_FAILING] = {"queue_failing", "queue", "queue", PROBLEM_WARNING, SEEN_BY_ALL,
+		"CoordfsQueueFailing", "1m", "its jobs fail, and none succeeds",
+		"repair the workers, or what they need: `coordctl status` has the last reason. To "
+		"save the attempts of the jobs meanwhile, run `coordctl queue pause NAME`",
+		.cause = "a queue that is not paused has had failures and no success for "
+			 "`--worry-after`. One bad job in an otherwise idle queue does not count. "
+			 "While a job is in flight, the failures must have gone on for that long",
+		.see = "guide/jobs.md#jobs-that-keep-failing"},
 	[PROBLEM_QUEUE_PAUSED] = {"queue_paused", "queue", "queue", PROBLEM_WARNING, SEEN_BY_ALL,
 		"CoordfsQueuePaused", "1h", "is paused, and messages wait",
 		"run `coordctl queue resume NAME`",
@@ -422,7 +430,8 @@ static const struct problem_row rows[PROBLEMS_] = {
 		.see = "reference/limits.md#a-full-store"},
 	[PROBLEM_LONG_JOB] = {"long_job", "job", "queue", PROBLEM_NOTICE, SEEN_BY_ALL,
 		"CoordfsLongJob", "1h", "a worker has had a message for long",
-		"if the job hangs, end its worker, or give the queue a timeout. If the worker is "
+		"if the job hangs, give the queue a timeout, so that the job fails. If the worker "
+		"is "
 		"idle, it polls before it reads, as BusyBox does, and so never finishes its last "
 		"job: use `coordctl queue run`",
 		.cause = "a worker has had a message for `--worry-after`, and for longer than the "

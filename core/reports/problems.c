@@ -488,6 +488,40 @@ static void find_long_job(const struct problems *p, const struct queue *q,
 	}
 }
 
+/* Have jobs failed for long, and none succeeded? One bad job is not enough, unless others wait. */
+static bool may_be_failing(const struct node *n, const struct queue *q)
+{
+	const struct failing *f = &q->failing;
+
+	if (f->count < 2 || !is_long_ago(n, f->first_unix_ms) || q->attr.paused ||
+		queue_is_dead_letters(q)) {
+		return false;
+	}
+	return queue_to_retry(q) > 1 || (q->messages.depth > q->n_with_reason && is_old(n, q) &&
+						!is_long_ago(n, f->last_unix_ms));
+}
+
+/* After a reboot, the jobs that it has ended run again, and may take long. So while a job is in
+ * flight, the failures themselves must have gone on for long. */
+static void find_failing(const struct problems *p, const struct queue *q)
+{
+	const struct node *n = p->node;
+	const struct failing *f = &q->failing;
+	const uint64_t to_retry = queue_to_retry(q);
+	struct problem found = of_queue(PROBLEM_QUEUE_FAILING, q);
+	struct core_queue_worker slowest;
+	struct core_queue_counts counts;
+
+	if (f->last_unix_ms < f->first_unix_ms + n->o.worry_ms &&
+		(!queue_known_counts(n, q->serial, &counts, &slowest) || counts.in_flight > 0)) {
+		return;
+	}
+	found.job = f->last_id;
+	add(p, found, "%" PRIu64 " failures and no success in %s; %" PRIu64 " %s for a retry",
+		f->count, span_since(n, f->first_unix_ms).text, to_retry,
+		to_retry == 1 ? "job waits" : "jobs wait");
+}
+
 static void add_lost(const struct problems *p, const struct queue *q, const struct damage *lost)
 {
 	const struct problem found = of_queue(PROBLEM_MESSAGES_LOST, q);
@@ -535,6 +569,9 @@ static void find_queue(const struct problems *p, const struct queue *q)
 			" KiB",
 			q->finished.bytes >> 10);
 	}
+	if (may_be_failing(n, q)) {
+		find_failing(p, q);
+	}
 	if (depth == 0 || !is_old(n, q)) {
 		return;
 	}
@@ -561,7 +598,7 @@ static bool may_have_problem(const void *n, const void *queue)
 	const struct queue *q = queue;
 	struct damage lost;
 
-	if (queue_lacks_results(n, q)) {
+	if (queue_lacks_results(n, q) || may_be_failing(n, q)) {
 		return true;
 	}
 	return q->messages.depth > 0 &&
@@ -587,7 +624,8 @@ static bool needs_question(const void *arg, const void *queue)
 	const struct queue *q = queue;
 	struct access lacks;
 
-	return is_old(n, q) && queue_owner(n, q->serial) != n->o.raft.id &&
+	return (is_old(n, q) || may_be_failing(n, q)) &&
+	       queue_owner(n, q->serial) != n->o.raft.id &&
 	       (access_queue(n->rights, VERB_READ, q, &lacks) ||
 		       access_queue(n->rights, VERB_PUSH, q, &lacks));
 }

@@ -21,6 +21,9 @@ struct problem {
 	const char *text;
 	const char *advice;               /* NULL: that of the table */
 	const struct core_worker *worker; /* that hangs; NULL: none */
+	/* The public id of the job that has failed last; 0: none. Its reason is not for all
+	 * readers. */
+	uint64_t job;
 };
 
 /* Find all problems: each object is a struct problem. `with_keys`: name the values, which takes a

@@ -175,6 +175,45 @@ static void print_hosts(const cJSON *hosts)
 	}
 }
 
+#define REASONS_MAX_MS 2000u /* for all requests about failing queues; arbitrary */
+
+/* Everybody may read the report, so the reasons take requests of their own, which may be refused.
+ */
+static void add_reasons(struct client *c, cJSON *report)
+{
+	const uint64_t deadline_ms = call_in(REASONS_MAX_MS);
+	cJSON *problem;
+
+	cJSON_ArrayForEach(problem, cJSON_GetObjectItemCaseSensitive(report, "problems"))
+	{
+		CLEANUP(answer_fini) struct answer a = {0};
+		cJSON *body;
+
+		if (!cJSON_HasObjectItem(problem, "job") || ctl_left_ms(deadline_ms) == 0) {
+			continue;
+		}
+		body = body_with("queue_name", ctl_text(problem, "name"));
+		a = CALL(c, "/queue/show", body_add(body, "id", ctl_text(problem, "job")),
+			.deadline_ms = deadline_ms);
+		if (cJSON_HasObjectItem(a.json, "reason")) {
+			(void)cJSON_AddStringToObject(
+				problem, "reason", ctl_text(a.json, "reason"));
+		}
+	}
+}
+
+static void print_last_failure(const cJSON *problem)
+{
+	CLEANUP(freep) char *job = table_name(ctl_text(problem, "job"));
+	CLEANUP(freep) char *reason = table_text(ctl_text(problem, "reason"), true);
+
+	if (cJSON_HasObjectItem(problem, "reason")) {
+		(void)printf("  Job %s has failed last: %s\n", job, reason);
+	} else {
+		(void)printf("  Job %s has failed last.\n", job);
+	}
+}
+
 /* `has_two_voters` is no problem of the report, so that `status --check` accepts such a cluster. */
 static void print_problems(const cJSON *report, bool has_two_voters)
 {
@@ -193,6 +232,9 @@ static void print_problems(const cJSON *report, bool has_two_voters)
 			print_worker(cJSON_GetObjectItemCaseSensitive(problem, "worker"));
 		} else {
 			print_hosts(cJSON_GetObjectItemCaseSensitive(problem, "hosts"));
+		}
+		if (cJSON_HasObjectItem(problem, "job")) {
+			print_last_failure(problem);
 		}
 		if (cJSON_HasObjectItem(problem, "advice")) {
 			(void)printf("  Next step: %s.\n", ctl_text(problem, "advice"));
@@ -316,6 +358,7 @@ int ctl_status(const struct ctl *ctl)
 	if (ctl->json) {
 		print_reports(a);
 	} else {
+		add_reasons(c, a[PROBLEMS].json);
 		print_status(a);
 	}
 	client_warn_if_behind(a[RAFT].json);

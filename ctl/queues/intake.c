@@ -10,14 +10,10 @@
 
 #include "ctl/ctl.h"
 
-#define PAUSE_FIRST_MS 200u /* after the second failure in a row; doubles with each further one */
-#define PAUSE_MAX_MS 30000u
 #define LOOK_MS 1000u /* the longest wait of a worker that has to look at something again */
 #define POOL_LOOK_MS                                                                               \
 	100u /* the same while it waits for the end of its pool; longer in large ones */
-#define PROMPT_DELIVERIES 10u /* of a bad job, before it causes pauses; arbitrary */
-#define BAD_JOBS_MAX 6u       /* in a row, before a pool suspects an outage; arbitrary */
-#define MISSING_MAX 1000u     /* jobs in a row that a pool tries without pauses; arbitrary */
+#define MISSING_MAX 1000u /* jobs in a row that a pool tries without pauses; arbitrary */
 
 /* --- missing programs ------------------------------------------------------------------ */
 
@@ -53,14 +49,7 @@ static bool needs_no_pause(const struct intake *in, const struct message *m, enu
 		return end == INTAKE_MISSING_SPARED && shared->n_missing < MISSING_MAX;
 	}
 	return (end == INTAKE_MISSING || end == INTAKE_MISSING_SPARED) && shared->succeeded &&
-	       shared->n_missing <= shared->n && m->deliveries <= PROMPT_DELIVERIES;
-}
-
-/* A job that has failed before says nothing new about the machine. One that never dies must not
- * keep the worker spinning, though. */
-static bool is_known_bad(const struct message *m, enum intake_end end)
-{
-	return end == INTAKE_FAILED && m->deliveries > 1 && m->deliveries <= PROMPT_DELIVERIES;
+	       shared->n_missing <= shared->n && m->deliveries <= PAUSE_PROMPT_DELIVERIES;
 }
 
 static bool will_end(const struct intake *in)
@@ -69,38 +58,6 @@ static bool will_end(const struct intake *in)
 }
 
 /* --- pauses ---------------------------------------------------------------------------- */
-
-/* NULL: no job of this queue has failed. */
-static struct intake_queue *queue_named(struct intake *in, const char *name)
-{
-	for (size_t i = 0; i < in->n_queues; i++) {
-		if (strcmp(in->queues[i].name, name) == 0) {
-			return &in->queues[i];
-		}
-	}
-	return NULL;
-}
-
-/* NULL: there is no room. */
-static struct intake_queue *queue_of(struct intake *in, const struct message *m)
-{
-	struct intake_queue *q = queue_named(in, m->queue);
-
-	if (q == NULL && in->n_queues < ARRAY_SIZE(in->queues)) {
-		q = &in->queues[in->n_queues++];
-		memcpy(q->name, m->queue, sizeof q->name);
-	}
-	return q;
-}
-
-void intake_pause(struct intake *in, const struct message *m, uint64_t pause_ms)
-{
-	struct intake_queue *q = queue_of(in, m);
-
-	if (q != NULL) {
-		q->resume_ms = ctl_now_ms() + pause_ms;
-	}
-}
 
 /* The position of a queue on the command line. */
 static size_t position_of(const struct intake *in, const char *name)
@@ -115,27 +72,41 @@ static size_t position_of(const struct intake *in, const char *name)
 	return MIN(i, CHOICE_QUEUES_MAX - 1);
 }
 
-/* Counts the run for the pool. Returns whether too many new jobs have failed in a row for the jobs
- * to be at fault. Bad jobs often end first, so a large pool allows one for each worker. */
-static bool count_towards_outage(struct intake *in, const struct message *m, enum intake_end end)
+void intake_pause(struct intake *in, const struct message *m, uint64_t pause_ms)
 {
-	_Atomic unsigned *n_failed = &in->pool.shared->n_failed[position_of(in, m->queue)];
+	in->pauses[position_of(in, m->queue)].resume_ms = ctl_now_ms() + pause_ms;
+}
 
+static enum pause_end pause_end_of(enum intake_end end)
+{
 	if (end == INTAKE_DONE || end == INTAKE_OTHER) {
-		*n_failed = 0;
-	} else if (end == INTAKE_FAILED && m->deliveries == 1) {
-		++*n_failed;
+		return PAUSE_NOT_FAILED;
 	}
-	return end == INTAKE_FAILED && *n_failed > MAX(BAD_JOBS_MAX, in->pool.shared->n);
+	return end == INTAKE_FAILED ? PAUSE_FAILED : PAUSE_MISSING;
+}
+
+static void pause_after_job(struct intake *in, const struct message *m, enum intake_end end)
+{
+	const size_t i = position_of(in, m->queue);
+	const struct pause_run run = {.end = pause_end_of(end),
+		.deliveries = m->deliveries,
+		.unexplained = m->unexplained,
+		.began_ms = in->taken_ms,
+		.ended_ms = ctl_now_ms()};
+	struct pause *p = &in->pauses[i];
+	const unsigned pause_ms =
+		pause_after(p, &in->pool.shared->pauses[i], in->pool.shared->n, &run);
+
+	if (pause_ms > LOOK_MS) {
+		(void)fprintf(stderr,
+			"coordctl: %s: %u jobs in a row have failed: pausing for %g s%s\n",
+			m->queue, p->failures, pause_ms / 1000.0,
+			p->resume_ms > run.ended_ms + pause_ms ? " more" : "");
+	}
 }
 
 void intake_ended(struct intake *in, const struct message *m, enum intake_end end)
 {
-	const bool failed = end != INTAKE_DONE && end != INTAKE_OTHER;
-	const bool is_outage = count_towards_outage(in, m, end);
-	struct intake_queue *q;
-	unsigned pause_ms;
-
 	if (end == INTAKE_DONE) {
 		in->pool.shared->succeeded = true;
 		in->pool.shared->n_missing = 0;
@@ -144,29 +115,33 @@ void intake_ended(struct intake *in, const struct message *m, enum intake_end en
 		!in->pool.shared->succeeded) {
 		in->tried_all = true; /* further tries would use up the deliveries of other jobs */
 	}
-	if (needs_no_pause(in, m, end) || (is_known_bad(m, end) && !is_outage)) {
-		return;
-	}
-	q = failed ? queue_of(in, m) : queue_named(in, m->queue);
-	if (q != NULL && is_outage) { /* the failures of the other workers count too */
-		q->failures = MAX(q->failures, BAD_JOBS_MAX);
-	}
-	if (q == NULL || (q->failures = failed ? q->failures + 1 : 0) < 2) {
-		return;
-	}
-	pause_ms = MIN(PAUSE_FIRST_MS << MIN(q->failures - 2, 16), PAUSE_MAX_MS);
-	q->resume_ms = ctl_now_ms() + pause_ms;
-	if (pause_ms > LOOK_MS) {
-		(void)fprintf(stderr,
-			"coordctl: %s: %u jobs in a row have failed: pausing for %g s\n", q->name,
-			q->failures, pause_ms / 1000.0);
+	if (!needs_no_pause(in, m, end)) {
+		pause_after_job(in, m, end);
 	}
 }
 
 struct open_queues {
 	char *names;       /* owned; with slashes between them. NULL: all are in a pause */
 	uint64_t pause_ms; /* until the first pause ends; UINT64_MAX: there is none */
+	bool has_new_jobs; /* any queue that is in a pause */
+	struct {
+		uint64_t pause_ms; /* 0: the queue is open */
+		bool has_new_jobs;
+	} each[CHOICE_QUEUES_MAX];
 };
+
+/* A request to one queue that does not wait. */
+static struct message_request request_to(
+	const struct intake *in, const char *queue, uint64_t pause_ms)
+{
+	struct message_request request = in->request;
+
+	request.queue = queue;
+	request.pause_ms = pause_ms;
+	request.timeout_ms = 0;
+	request.quiet = true;
+	return request;
+}
 
 /* A worker that will end does not wait for a queue that has nothing left. Others call this at
  * least every LOOK_MS during a pause, so last deliveries go on waiting for their machine. */
@@ -179,12 +154,17 @@ static struct open_queues find_open(struct intake *in)
 
 	for (char *rest = all; rest != NULL;) {
 		const char *name = strsep(&rest, "/");
-		const struct intake_queue *q = queue_named(in, name);
+		const size_t i = position_of(in, name);
 
-		if (q != NULL && now_ms < q->resume_ms &&
+		if (now_ms < in->pauses[i].resume_ms &&
 			(!will_end(in) || !message_none_left(in->client, name))) {
-			message_attend(in->client, name);
-			open.pause_ms = MIN(open.pause_ms, q->resume_ms - now_ms);
+			const struct message_request request =
+				request_to(in, name, in->pauses[i].resume_ms - now_ms);
+
+			open.each[i].pause_ms = request.pause_ms;
+			open.each[i].has_new_jobs = message_attend(in->client, &request);
+			open.has_new_jobs |= open.each[i].has_new_jobs;
+			open.pause_ms = MIN(open.pause_ms, request.pause_ms);
 		} else if (open.names == NULL) {
 			open.names = memcpy(xcalloc(1, size), name, strlen(name));
 		} else {
@@ -286,6 +266,28 @@ static enum step ask(struct intake *in, struct search *s, const struct open_queu
 	return !pausing && is_over(in, s) ? STEP_END : STEP_AGAIN;
 }
 
+/* Ask the queues one by one, so that a new job of a queue in a pause keeps its priority. */
+static bool ask_each(struct intake *in, const struct search *s, const struct open_queues *open,
+	struct message *ret_message)
+{
+	CLEANUP(freep) char *all = xstrdup(in->request.queue);
+
+	for (char *rest = all; rest != NULL;) {
+		const char *name = strsep(&rest, "/");
+		const size_t i = position_of(in, name);
+		const struct message_request request = request_to(in, name, open->each[i].pause_ms);
+
+		if (request.pause_ms != 0 && !open->each[i].has_new_jobs) {
+			continue;
+		}
+		limit_requests(in, s, 0);
+		if (message_pop(in->client, &request, ret_message) == MESSAGE_TAKEN) {
+			return true;
+		}
+	}
+	return false;
+}
+
 bool intake_take(struct intake *in, struct message *ret_message)
 {
 	struct search s = {.end_ms = call_in(in->request.timeout_ms)};
@@ -299,6 +301,8 @@ bool intake_take(struct intake *in, struct message *ret_message)
 			(void)poll(NULL, 0, (int)s.wait_ms);
 			step = is_over(in, &s) && !in->pool.shared->succeeded ? STEP_END
 									      : STEP_AGAIN;
+		} else if (open.has_new_jobs && ask_each(in, &s, &open, ret_message)) {
+			step = STEP_TAKEN;
 		} else if (open.names == NULL) {
 			(void)poll(NULL, 0, (int)MIN(open.pause_ms, LOOK_MS));
 		} else {
@@ -307,6 +311,7 @@ bool intake_take(struct intake *in, struct message *ret_message)
 		free(open.names);
 	}
 	client_end_at(in->client, CALL_NEVER);
+	in->taken_ms = ctl_now_ms();
 	in->pool.shared->busy[in->pool.index] = step == STEP_TAKEN;
 	return step == STEP_TAKEN;
 }

@@ -1,9 +1,9 @@
 /*
  * intake.h - decides when a worker takes its next message, and when it ends for lack of one.
  *
- * A worker cannot tell whether a job that fails is at fault itself. So after consecutive failures
- * in a queue, it leaves that queue to other workers for a while. The owner of the queue gives the
- * retries to other machines: see core/queues/retries.c.
+ * After consecutive failures in a queue, the worker pauses (pause.h). Meanwhile, it asks that queue
+ * every second for a job that has never failed. The owner of the queue gives the retries to other
+ * machines: see core/queues/retries.c.
  *
  * The statuses 126 and 127 mean that a program is *missing*. The first such failure sends a job to
  * the end of the queue, unless it has no delivery left, so the other jobs show whether the pool can
@@ -21,12 +21,8 @@ struct intake {
 	struct message_request request;
 	struct pool_member pool;
 	bool tried_all; /* has met a missing program again: takes nothing before a success */
-	struct intake_queue {
-		char name[CORE_NAME_MAX + sizeof CORE_QUEUE_DEAD];
-		unsigned failures;  /* in a row */
-		uint64_t resume_ms; /* ctl_now_ms() at which its pause ends */
-	} queues[CHOICE_QUEUES_MAX];
-	size_t n_queues; /* that have had a failure or a pause */
+	struct pause pauses[CHOICE_QUEUES_MAX]; /* in the order of the command line */
+	uint64_t taken_ms;                      /* of the last message */
 };
 
 /* Returns false if the worker ends. */
@@ -46,7 +42,7 @@ enum intake_end {
 };
 
 void intake_ended(struct intake *in, const struct message *m, enum intake_end end);
-/* Take nothing from the queue of this message for so long. */
+/* Take nothing from the dead letters, of which this message is one, for so long. */
 void intake_pause(struct intake *in, const struct message *m, uint64_t pause_ms);
 
 #endif

@@ -92,6 +92,7 @@ static void read_message(const struct answer *a, const char *queue, struct messa
 {
 	const char *id = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(a->json, "id"));
 	struct message m = {.deliveries = (unsigned)answer_u64(a, "deliveries"),
+		.unexplained = (uint64_t)ctl_number(a->json, "unexplained"),
 		.has_result = ctl_is(a->json, "keep_results"),
 		.held_at = answer_u64(a, "held_at")};
 	const char *data = answer_bytes(a, "message", &m.len);
@@ -159,6 +160,7 @@ static cJSON *pop_body(const struct message_request *request, const char *lease_
 	if (request->command != NULL) {
 		(void)cJSON_AddTrueToObject(body, "notice");
 		(void)cJSON_AddTrueToObject(body, "delayed");
+		message_add_seconds(body, "pause", request->pause_ms);
 	}
 	if (request->command != NULL || lease_id != NULL) {
 		(void)cJSON_AddTrueToObject(body, "tentative");
@@ -421,15 +423,17 @@ bool message_return(struct client *c, const struct message *m)
 	return message_tell(c, "/queue/nack", body);
 }
 
-void message_attend(struct client *c, const char *queue)
+bool message_attend(struct client *c, const struct message_request *request)
 {
 	CLEANUP(answer_fini) struct answer a = {0};
-	cJSON *body = message_queue(queue);
+	cJSON *body = message_queue(request->queue);
 
 	(void)cJSON_AddNumberToObject(body, "count", 0);
-	message_add_worker(body, getpid(), "coordctl"); /* for its host */
+	message_add_seconds(body, "pause", request->pause_ms);
+	message_add_worker(body, getpid(), request->command);
 	/* The next pop reports what is wrong with the node. */
 	a = CALL(c, "/queue/pop", body, .deadline_ms = call_in(MESSAGE_END_MAX_MS));
+	return ctl_is(a.json, "new_jobs");
 }
 
 bool message_none_left(struct client *c, const char *queue)

@@ -30,6 +30,7 @@ struct message {
 	char id[24];
 	char pop_tag[24]; /* empty: the node has given none */
 	unsigned deliveries;
+	uint64_t unexplained;               /* as in struct pause_run */
 	bool has_result;                    /* its queue keeps results */
 	uint64_t held_at;                   /* the node that has the delivery; 0: it has not said */
 	char lease_id[MESSAGE_LEASE_BYTES]; /* empty: the message is under no lease */
@@ -40,6 +41,7 @@ struct message_request {
 	const char *queue;   /* or several, the most urgent one first, with slashes between them */
 	uint64_t timeout_ms; /* UINT64_MAX: no limit */
 	uint64_t ttl_ms;
+	uint64_t pause_ms; /* what is left of the worker's pause; above 0: only a new job will do */
 	const char *command; /* of a job, for which the supervisor will hold the message; or NULL */
 	bool once;           /* the caller ends after this request */
 	bool quiet;          /* another worker of the pool says that the queue is missing */
@@ -92,7 +94,8 @@ struct answer message_ask(struct client *c, const char *path, cJSON *body, const
 struct answer message_end(struct client *c, const char *path, cJSON *body);
 /* The same; returns whether the status is 200. */
 bool message_tell(struct client *c, const char *path, cJSON *body);
-/* Tell the node that this worker takes nothing from the queue now, but will again. */
-void message_attend(struct client *c, const char *queue);
+/* Tell the node that this worker pauses, and will ask the one queue of the request again. Returns
+ * whether the queue may have a new job for the worker meanwhile. */
+bool message_attend(struct client *c, const struct message_request *request);
 
 #endif

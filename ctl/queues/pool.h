@@ -9,6 +9,7 @@
 #include <stdint.h>
 
 #include "include/coordfs/ranges.h"
+#include "ctl/queues/pause.h"
 
 #define POOL_MAX 1024u
 
@@ -22,8 +23,7 @@ struct pool_shared {
 	_Atomic unsigned n_jobs;        /* that run */
 	/* The worker has a job, or has not found its queues empty since the last one. */
 	_Atomic bool busy[POOL_MAX];
-	/* New jobs that have failed in a row, for each queue in the order of the command line. */
-	_Atomic unsigned n_failed[CHOICE_QUEUES_MAX];
+	struct pause_pool pauses[CHOICE_QUEUES_MAX]; /* in the order of the command line */
 	/* Of jobs that have exited with 126 or 127: */
 	_Atomic int missing_status;  /* of the last one; 0: there was none */
 	_Atomic uint64_t missing_id; /* its message */

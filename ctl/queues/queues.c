@@ -96,28 +96,53 @@ static void tell_dropped_lines(const cJSON *report)
 	}
 }
 
+/* Scripts may count the columns, so only a terminal gets FAILED and TO RETRY. */
+static bool shows_failures(const cJSON *report)
+{
+	const cJSON *queue;
+
+	cJSON_ArrayForEach(queue, cJSON_GetObjectItemCaseSensitive(report, "queues"))
+	{
+		if (ctl_number(queue, "failed") > 0 || ctl_number(queue, "to_retry") > 0) {
+			return isatty(STDOUT_FILENO);
+		}
+	}
+	return false;
+}
+
 int ctl_queue_list(const struct ctl *ctl)
 {
-	static const char *const titles[] = {"MESSAGES", "IN FLIGHT", "READERS", "NODE",
-		"MAX-DELIVERIES", "TIMEOUT", "MAX-DEPTH", "RATE", "KEEP-RESULTS"};
 	CLEANUP(client_freep) struct client *c = client_new(ctl->socket);
 	CLEANUP(answer_fini) struct answer a = client_report(c, "/queue/status");
 	const bool is_wide = shows_batch_settings(a.json);
-	const size_t n_titles = ARRAY_SIZE(titles) - (is_wide ? 0 : 2);
-	struct table t = {.columns = n_titles + 1};
+	const bool has_failures = shows_failures(a.json);
+	const struct {
+		const char *title;
+		bool is_shown;
+	} columns[] = {{"MESSAGES", true}, {"IN FLIGHT", true}, {"FAILED", has_failures},
+		{"TO RETRY", has_failures}, {"READERS", true}, {"NODE", true},
+		{"MAX-DELIVERIES", true}, {"TIMEOUT", true}, {"MAX-DEPTH", true}, {"RATE", is_wide},
+		{"KEEP-RESULTS", is_wide}, {"QUEUE", true}};
+	struct table t = {
+		.columns = ARRAY_SIZE(columns) - (is_wide ? 0 : 2) - (has_failures ? 0 : 2)};
 	const cJSON *queue;
 
 	if (ctl->json) {
 		(void)fputs(a.text, stdout);
 	} else {
-		for (size_t i = 0; i < n_titles; i++) {
-			table_add(&t, "%s", titles[i]);
+		for (size_t i = 0; i < ARRAY_SIZE(columns); i++) {
+			if (columns[i].is_shown) {
+				table_add(&t, "%s", columns[i].title);
+			}
 		}
-		table_add(&t, "QUEUE");
 		cJSON_ArrayForEach(queue, cJSON_GetObjectItemCaseSensitive(a.json, "queues"))
 		{
 			add_depth(&t, queue);
 			add_count(&t, queue, "in_hand");
+			if (has_failures) {
+				add_count(&t, queue, "failed");
+				add_count(&t, queue, "to_retry");
+			}
 			if (ctl_is(queue, "paused")) {
 				table_add(&t, "paused");
 			} else {

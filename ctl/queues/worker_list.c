@@ -1,7 +1,8 @@
 /*
- * worker_list.c - coordctl queue workers: who works on a queue, or waits for its messages.
+ * worker_list.c - coordctl queue workers: who works on a queue, waits for it, or pauses.
  */
 #include <stdio.h>
+#include <time.h>
 
 #include "ctl/ctl.h"
 #include "ctl/queues/message.h"
@@ -16,6 +17,18 @@ static void add_text(struct table *t, const cJSON *worker, const char *field)
 	}
 }
 
+static void add_pause(struct table *t, double seconds)
+{
+	const time_t end = time(NULL) + (time_t)MIN(seconds + 0.5, UINT32_MAX);
+	char text[16] = "?";
+	struct tm tm;
+
+	if (localtime_r(&end, &tm) != NULL) {
+		(void)strftime(text, sizeof text, "%T", &tm); /* it fits */
+	}
+	table_add(t, "pause until %s", text);
+}
+
 static void add_worker(struct table *t, const char *queue, const cJSON *worker)
 {
 	add_text(t, worker, "host");
@@ -27,7 +40,11 @@ static void add_worker(struct table *t, const char *queue, const cJSON *worker)
 	}
 	add_text(t, worker, "command");
 	add_text(t, worker, "id");
-	table_add_ms(t, ctl_number(worker, "age") * 1000);
+	if (ctl_number(worker, "pause") > 0) {
+		add_pause(t, ctl_number(worker, "pause"));
+	} else {
+		table_add_ms(t, ctl_number(worker, "age") * 1000);
+	}
 	table_add_text(t, queue);
 }
 
@@ -58,7 +75,7 @@ static void add_answer(
 static bool may_have_workers(const cJSON *queue)
 {
 	return !cJSON_HasObjectItem(queue, "readers") || ctl_number(queue, "readers") > 0 ||
-	       ctl_number(queue, "in_hand") > 0;
+	       ctl_number(queue, "in_hand") > 0 || ctl_number(queue, "pausing") > 0;
 }
 
 /* A queue that refuses is named and left out, so that it does not hide the others. */

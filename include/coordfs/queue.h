@@ -52,19 +52,23 @@ struct core_queue_info {
 	uint64_t delayed;       /* messages there, which are not part of `depth` */
 	uint64_t retrying;      /* messages, here or there, that have failed and wait for a retry */
 	uint64_t retried;       /* such waits that have ended since this node started */
-	uint64_t died;          /* messages that have ever become dead letters */
-	uint64_t dropped_lines; /* that whole_lines has ever dropped */
-	uint64_t removed;       /* messages, here or there, that users have ever removed */
+	uint64_t to_retry;    /* messages, here or there, that have failed, also if they are due */
+	bool has_new_jobs;    /* a worker in a pause may get one: see core_pop_only_new() */
+	uint64_t unexplained; /* of `to_retry`: those that may have failed in an outage */
+	uint64_t died;        /* messages that have ever become dead letters */
+	uint64_t dropped_lines;  /* that whole_lines has ever dropped */
+	uint64_t removed;        /* messages, here or there, that users have ever removed */
 	uint64_t paused_unix_ms; /* with attr.paused: since when */
 	uint64_t changed_unix_ms;
 	uint64_t oldest_unix_ms; /* when the oldest message was pushed, or later; 0: none */
 	uint64_t done;           /* grows with each finished message; not replicated */
 	uint64_t owner;          /* the node that delivers its messages; 0: there is none now */
 	bool here;               /* this node is the owner */
-	bool counted;       /* the next two are known: the owner does, and other nodes that have
+	bool counted;       /* the next three are known: the owner does, and other nodes that have
 			       asked it in the last seconds, by core_queue_count() */
 	uint64_t in_flight; /* messages in a consumer's hand */
 	uint64_t consumers; /* waiting for a message */
+	uint64_t pausing;   /* workers: see core_queue_note_pause() */
 };
 
 /* false: there is no such queue. */
@@ -100,8 +104,9 @@ struct core_wanted {
 struct core_queue_worker {
 	struct core_worker worker;
 	uint64_t node;
-	uint64_t id;     /* public id of its message; 0: the worker waits for one */
-	uint64_t age_ms; /* of the delivery, or of the wait */
+	uint64_t id;       /* public id of its message; 0: the worker waits for one */
+	uint64_t age_ms;   /* of the delivery, of the wait, or of the pause */
+	uint64_t pause_ms; /* what is left of its pause; 0: it has none */
 };
 
 #define CORE_QUEUE_WORKERS_MAX 200u
@@ -110,6 +115,7 @@ struct core_queue_worker {
 struct core_queue_counts {
 	uint64_t in_flight; /* messages in a consumer's hand */
 	uint64_t consumers; /* waiting for a message */
+	uint64_t pausing;   /* workers in a pause */
 	uint64_t newest_ms; /* age of the newest delivery in flight */
 	bool expected;      /* see core_queue_expect_worker() */
 	/* Borrowed for the callback. Those with a message come first, the oldest delivery first. */
@@ -127,6 +133,10 @@ typedef void core_count_fn(void *arg, enum status st, const struct core_queue_co
 #define CORE_EXPECT_WORKER_MS 1000u
 void core_queue_expect_worker(struct core *c, uint64_t queue, uint64_t machine);
 void core_queues_expect_worker(struct core *c, const struct core_wanted *wanted, uint64_t machine);
+/* The worker pauses for so long after failures. Reports list it as long as the call is repeated
+ * every CORE_EXPECT_WORKER_MS. */
+void core_queue_note_pause(
+	struct core *c, uint64_t queue, const struct core_worker *worker, uint64_t pause_ms);
 
 /* Ask the owner, on whichever node. ST_TIMEOUT after a second. */
 struct core_count *core_queue_count(struct core *c, uint64_t queue, core_count_fn *done, void *arg);
@@ -455,6 +465,9 @@ struct core_withheld {
 /* Right after core_queue_pop(): add to *withheld if the pop gets ST_BUSY. The pointer is borrowed
  * until the pop is answered. */
 void core_pop_note_withheld(struct core_pop *pop, struct core_withheld *withheld);
+/* Right after a core_queue_pop() that does not wait, for a worker in a pause: ask only for a
+ * message that has never failed. ST_BUSY then does not mean that the queue has none. */
+void core_pop_only_new(struct core_pop *pop);
 /* Say which program the pop is for. The owner of the queue hears of it within a second. */
 void core_pop_set_worker(struct core_pop *pop, const struct core_worker *worker);
 uint64_t core_pop_machine(const struct core_pop *pop);

@@ -150,6 +150,20 @@ static void check_by_node(const struct node *n)
 }
 
 /* The owner looks at a queue in time for its first timeout, and never at one without deliveries. */
+/* Each message below next_new_id has failed, or is in flight. */
+static void check_new_jobs(const struct node *n, const struct owned_queue *o)
+{
+	const struct queue *q = state_queue_of_serial(n->state, o->queue);
+	struct message m = {.id = 0};
+
+	while (q != NULL && queue_message_from(q, m.id + 1, &m) && m.id < o->next_new_id) {
+		const struct delivery *d = delivery_by_id(n, m.id);
+
+		ASSERT(m.deliveries > 0 || queue_leased(q, m.id) != NULL ||
+			(d != NULL && d->state != DELIVERY_BACK));
+	}
+}
+
 static void check_timeout(const struct node *n, const struct owned_queue *o)
 {
 	const struct queue *q = state_queue_of_serial(n->state, o->queue);
@@ -176,6 +190,7 @@ static void check_owner(const struct node *n)
 	for (o = q->owned; o != NULL; o = o->hh.next) {
 		ASSERT(queue_owner(n, o->queue) == n->o.raft.id);
 		ASSERT(o->dirty || !owned_is_idle(n, o));
+		check_new_jobs(n, o);
 		t.ahead = 0;
 		check_waits(n, o, &t);
 		check_flights(n, o, &t);

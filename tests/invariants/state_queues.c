@@ -57,7 +57,7 @@ void messages_check(const struct messages *m)
 
 static void labels_check(const struct queue *q)
 {
-	uint64_t bytes = 0;
+	uint64_t bytes = 0, with_reason = 0;
 
 	for (const struct label *l = q->labels; l != NULL; l = l->hh.next) {
 		struct message m;
@@ -68,8 +68,10 @@ static void labels_check(const struct queue *q)
 		ASSERT(l->hh_key.tbl == NULL || label_of_key(q, label_texts(l).key) == l);
 		bytes += QUEUE_LABEL_OVERHEAD + l->key_len + l->reason_len + l->output_len +
 			 l->failed_on_len;
+		with_reason += l->reason_len > 0;
 	}
 	ASSERT(bytes == q->label_bytes);
+	ASSERT(with_reason == q->n_with_reason);
 	ASSERT(HASH_CNT(hh_key, q->labels_by_key) == q->n_keys);
 }
 

@@ -300,7 +300,7 @@ static void popped(void *arg, enum status st)
 	if (st != ST_OK) {
 		a->pop = NULL;
 		trace(a, status_name(st), 0, 0);
-		if (st == ST_BUSY) {
+		if (st == ST_BUSY && !a->only_new) {
 			jobs_found_none(a);
 		}
 		return_ahead(a);
@@ -322,7 +322,11 @@ static void has_message(struct sim_actor *a)
 		jobs_go_on(a);
 		return;
 	}
+	if (a->only_new && m.deliveries > 1) {
+		sim_fail(a->sim, "only new", "a worker in a pause gets delivery %u", m.deliveries);
+	}
 	a->job = jobs_delivered(a, &m);
+	a->only_new = false;
 	a->place = m.id;
 	a->has_us = a->sim->now_us;
 	a->repeats = false;
@@ -361,6 +365,7 @@ static void consume(struct sim_actor *a)
 {
 	struct jobs *j = a->sim->jobs;
 	struct core_queue_info info;
+	enum core_pop_how how;
 
 	if (!find_queue(a, &info)) {
 		jobs_go_on(a);
@@ -370,11 +375,16 @@ static void consume(struct sim_actor *a)
 	a->serial = info.queue;
 	a->asked_us = a->sim->now_us;
 	a->waits = true;
-	a->pop = core_reader_pop(actor_core(a), info.queue, a->index + 1, how_to_ask(j), popped, a);
+	how = how_to_ask(j);
+	a->pop = core_reader_pop(actor_core(a), info.queue, a->index + 1, how, popped, a);
+	a->only_new = how == CORE_POP_AT_ONCE && info.to_retry > 0 && a->asked_us % 2 == 0;
+	if (a->only_new) { /* as a worker in a pause */
+		core_pop_only_new(a->pop);
+	}
 	a->for_lease = roaming_asks_for_lease(a);
 	if (a->for_lease) {
 		core_pop_for_lease(a->pop);
-	} else {
+	} else if (!a->only_new) {
 		fetch_ahead(a, info.queue);
 	}
 	if (!j->ending && rng_permille(&j->rng, 300)) {

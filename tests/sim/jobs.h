@@ -135,6 +135,7 @@ struct sim_actor {
 	struct core_pop *pop; /* borrowed: waits, or has a message in hand */
 	bool waits;
 	bool for_lease;  /* `pop` is given to a lease, or returned */
+	bool only_new;   /* `pop` is that of a worker in a pause */
 	bool batches;    /* it waits for further messages behind that of `pop` */
 	unsigned job;    /* in flight, if `pop` is set and `waits` is not */
 	uint64_t place;  /* id of that message */
@@ -184,10 +185,11 @@ struct jobs {
 		char name[16];
 		char other_name[16]; /* name that the queue has for a while */
 		struct core_queue_attr attr;
-		bool pauses;        /* is paused now and then */
-		bool sole;          /* has only one consumer */
-		uint64_t newest;    /* largest id of a first delivery … */
-		uint64_t newest_of; /* … of the queue with this serial */
+		bool pauses;              /* is paused now and then */
+		bool sole;                /* has only one consumer */
+		uint64_t newest;          /* largest id of a first delivery … */
+		uint64_t newest_of;       /* … of the queue with this serial */
+		uint64_t newest_in_pause; /* as `newest`, of the pops of a worker in a pause */
 	} queues[JOBS_QUEUES_MAX];
 	struct job_gap gaps[JOBS_REMOVALS_MAX];
 	unsigned n_gaps;

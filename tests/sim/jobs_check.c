@@ -410,15 +410,19 @@ unsigned jobs_delivered(struct sim_actor *a, const struct core_message *m)
 	jobs_check_key_is_free(a, job);
 	if (q->newest_of != a->serial) {
 		q->newest_of = a->serial;
-		q->newest = 0;
+		q->newest = q->newest_in_pause = 0;
 	}
-	/* Returned messages and frames that overtake others change the order. */
+	/* Returned messages and frames that overtake others change the order. A worker in a pause
+	 * passes a message whose delivery has failed, even if no consumer has seen that delivery.
+	 */
 	if (!job->delivered && q->sole && q->attr.timeout_ms == 0 && s->net.ordered &&
-		m->id < q->newest) {
+		m->id < MAX(q->newest, m->deliveries == 1 ? q->newest_in_pause : 0)) {
 		sim_fail(s, "first in, first out",
 			"job %u comes to its sole consumer behind a later one", index);
 	}
-	if (!job->delivered) {
+	if (!job->delivered && a->only_new) {
+		q->newest_in_pause = MAX(q->newest_in_pause, m->id);
+	} else if (!job->delivered) {
 		q->newest = MAX(q->newest, m->id);
 	}
 	job->delivered = true;

@@ -38,6 +38,11 @@ uint64_t queue_load(const struct queue *q)
 	return q->messages.depth + (q->delayed != NULL ? q->delayed->messages.depth : 0);
 }
 
+uint64_t queue_to_retry(const struct queue *q)
+{
+	return q->n_with_reason + (q->delayed != NULL ? q->delayed->n_with_reason : 0);
+}
+
 /* The jitter spreads messages that have failed together. It is a hash, so all nodes agree on it. */
 static uint64_t backoff_ms(const struct core_queue_attr *attr, const struct queue_event *failure)
 {

@@ -147,6 +147,7 @@ static void add(struct state *s, struct queue *q, struct label *l)
 		HASH_ADD_KEYPTR(hh_key, q->labels_by_key, l->key, l->key_len, l);
 		q->n_keys++;
 	}
+	q->n_with_reason += l->reason_len > 0;
 	q->label_bytes += bytes_of(l);
 	queue_charge(s, q, (int64_t)bytes_of(l));
 }
@@ -183,6 +184,7 @@ void label_clear(struct state *s, struct queue *q, uint64_t id)
 		HASH_DELETE(hh_key, q->labels_by_key, l);
 		q->n_keys--;
 	}
+	q->n_with_reason -= l->reason_len > 0;
 	q->label_bytes -= bytes_of(l);
 	queue_charge(s, q, -(int64_t)bytes_of(l));
 	free(l);

@@ -385,6 +385,9 @@ static enum status push_refusal(
 static void append(struct state *s, struct queue *q, const struct message *m)
 {
 	queue_touch(s, q);
+	if (q->messages.depth == 0 && queue_to_retry(q) == 0) {
+		q->failing.count = 0; /* the jobs that have failed are dead or removed */
+	}
 	q->changed_unix_ms = s->unix_ms;
 	message_append(s, q, m);
 }
@@ -535,6 +538,7 @@ static void finish(
 	if (queue_is_dead_letters(q)) {
 		removals_add(s, q, e.id);
 	}
+	failing_note_success(&q->failing, queue_to_retry(q), s->unix_ms);
 	(void)message_remove(s, q, e.id); /* cannot fail */
 	if (job != NULL) {
 		finished_add(s, q, job, public_id);
@@ -670,6 +674,8 @@ static enum status fail(struct state *s, const Wire__QueueFail *cmd)
 			continue;
 		}
 		q->n_failed++;
+		failing_note_failure(
+			&q->failing, queue_to_retry(q), e.public_id, e.attempt, s->unix_ms);
 		set_reason(s, q, cmd, i);
 		if (cmd->avoid && cmd->machine != 0 && s->command->format >= WIRE_FORMAT_MACHINES) {
 			label_add_failed_on(s, q, e.id, cmd->machine);

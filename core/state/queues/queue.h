@@ -49,6 +49,7 @@
 
 #include "include/coordfs/heap.h"
 #include "include/coordfs/queue.h"
+#include "core/state/queues/failing.h"
 #include "core/state/stored.h"
 #include "core/state/tally.h"
 
@@ -191,9 +192,10 @@ struct queue {
 	struct last_run *last_runs;    /* likewise */
 	struct label *labels_by_key;   /* those with a key, except in dead letters */
 	uint64_t n_retrying;           /* delays of messages that were delivered */
-	uint64_t n_retried;   /* such delays that this process has seen end: not replicated */
-	uint64_t n_keys;      /* in labels_by_key */
-	uint64_t label_bytes; /* what the labels count against the quota */
+	uint64_t n_retried;     /* such delays that this process has seen end: not replicated */
+	uint64_t n_keys;        /* in labels_by_key */
+	uint64_t n_with_reason; /* labels that say why their message has failed */
+	uint64_t label_bytes;   /* what the labels count against the quota */
 	uint64_t n_died; /* messages moved to the dead letters; older releases do not count them */
 	uint64_t n_dropped_lines; /* by the setting whole_lines */
 	uint64_t n_removed; /* messages that users have removed; older releases do not count them */
@@ -206,6 +208,7 @@ struct queue {
 	uint64_t
 		n_done; /* messages acknowledged since this process has the queue: not replicated */
 	uint64_t n_failed; /* deliveries; likewise */
+	struct failing failing;
 	/* In a thin state, `messages` has only its counts, and these say the rest. */
 	uint64_t thin_last_id;
 	uint64_t thin_oldest_unix_ms;
@@ -230,6 +233,8 @@ bool queue_is_dead_letters(const struct queue *q);
 bool queue_name_is_delayed(const void *name, size_t len);
 /* The messages that count against max_depth: delayed ones too. */
 uint64_t queue_load(const struct queue *q);
+/* The messages that have failed and will be delivered again: delayed ones too. */
+uint64_t queue_to_retry(const struct queue *q);
 
 struct state;
 

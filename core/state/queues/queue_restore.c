@@ -21,6 +21,12 @@ static void read_summary(struct queue *q, const Wire__QueueSummary *w)
 	q->n_retrying = w->retrying;
 	q->n_keys = w->keys;
 	q->n_retried = w->retried;
+	q->n_with_reason = w->with_reason;
+	q->failing = (struct failing){.count = w->failures,
+		.first_unix_ms = w->first_failure_unix_ms,
+		.last_unix_ms = w->last_failure_unix_ms,
+		.last_id = w->last_failed_id,
+		.unexplained = w->unexplained};
 }
 
 void queue_from_wire(struct state *s, struct queue *q, const Wire__SnapQueue *w)
@@ -36,6 +42,7 @@ void queue_from_wire(struct state *s, struct queue *q, const Wire__SnapQueue *w)
 	q->finished.shed_id = w->shed_id;
 	q->finished.shed_done_ms = w->shed_done_ms;
 	q->n_removed = w->removed;
+	q->failing.unexplained = UINT64_MAX;
 	if (s->thin && w->summary != NULL) {
 		read_summary(q, w->summary);
 	}

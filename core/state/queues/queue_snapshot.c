@@ -22,6 +22,14 @@ static void summarize(const struct state *s, const struct queue *q, Wire__QueueS
 	w->retrying = q->n_retrying;
 	w->keys = q->n_keys;
 	w->retried = q->n_retried;
+	w->with_reason = q->n_with_reason;
+	w->unexplained = failing_unexplained(&q->failing, queue_to_retry(q));
+	if (q->failing.count > 0) {
+		w->failures = q->failing.count;
+		w->first_failure_unix_ms = q->failing.first_unix_ms;
+		w->last_failure_unix_ms = q->failing.last_unix_ms;
+		w->last_failed_id = q->failing.last_id;
+	}
 	if (s->hooks.oldest_unix_ms != NULL) {
 		w->oldest_unix_ms = s->hooks.oldest_unix_ms(s->hooks.ctx, q);
 	}

@@ -439,6 +439,13 @@ groups:
         annotations:
           summary: "queue {{ $labels.queue }}: nobody finishes its messages"
           description: "Next step: start a worker. If workers hang, end them, or give the queue a timeout that is longer than any job, as with `coordctl queue set --timeout 1h -- '{{ $labels.queue | reReplaceAll `'` `'\\''` }}'`."
+      - alert: CoordfsQueueFailing
+        expr: max without (instance, pod, node) (coordfs_problem{problem="queue_failing"})
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "queue {{ $labels.queue }}: its jobs fail, and none succeeds"
+          description: "Next step: repair the workers, or what they need: `coordctl status` has the last reason. To save the attempts of the jobs meanwhile, run `coordctl queue pause -- '{{ $labels.queue | reReplaceAll `'` `'\\''` }}'`."
       - alert: CoordfsQueuePaused
         expr: max without (instance, pod, node) (coordfs_problem{problem="queue_paused"})
         for: 1h
@@ -487,7 +494,7 @@ groups:
         labels: {severity: info}
         annotations:
           summary: "queue {{ $labels.queue }}: a worker has had a message for long"
-          description: "Next step: if the job hangs, end its worker, or give the queue a timeout. If the worker is idle, it polls before it reads, as BusyBox does, and so never finishes its last job: use `coordctl queue run`."
+          description: "Next step: if the job hangs, give the queue a timeout, so that the job fails. If the worker is idle, it polls before it reads, as BusyBox does, and so never finishes its last job: use `coordctl queue run`."
       - alert: CoordfsLockWait
         expr: max without (instance, pod, node) (coordfs_problem{problem="lock_wait"})
         for: 1h

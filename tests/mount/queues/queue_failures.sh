@@ -172,6 +172,29 @@ an_outage_buries_few_jobs() {
 	[ "$(queue_attribute 1 outage died)" -le 10 ]
 }
 
+# lists_a_pause NODE QUEUE PID
+lists_a_pause() { ctl_on "$1" queue workers | grep -E " $3 +sh +- +pause until [0-9:]{8} +$2\$"; }
+
+# Each bad job has run once before the good one, and at most one of them again.
+# Checks J35.
+a_new_job_waits_for_no_pause() {
+	local at
+	for at in "--socket=$cluster/node1/http.sock" "--url=$(url 2)"; do
+		in_new_dir
+		ctl queue set --backoff 1s --max-deliveries 10 passing
+		seq -f 'echo >>bad; exit %g' 12 | ctl queue push passing
+		coordctl "$at" queue run urgent/passing -- sh 2>said &
+		wait_until 20 eval 'ctl --json queue list | jq -e ".queues[] | select(.name == \"passing\") | .to_retry == 12 and .failed >= 12"'
+		wait_until 10 lists_a_pause 3 passing $!
+		ctl queue push --wait -w $((20 * SLOW)) passing 'cp bad before'
+		[ "$(wc -l <before)" -le 13 ]
+		kill $!
+		wait $! || true # the signal has ended it
+		wait_until 10 eval 'ctl --json queue workers passing | jq -e ".total == 0"'
+		ctl queue delete passing
+	done
+}
+
 a_lone_bad_job_dies_on_machines_that_have_had_no_success() {
 	local node
 	ctl queue set --max-deliveries 2 lone
@@ -290,6 +313,7 @@ run_cases \
 	the_retries_of_bad_jobs_cause_no_pause \
 	a_few_bad_jobs_in_a_row_are_no_outage \
 	an_outage_buries_few_jobs \
+	a_new_job_waits_for_no_pause \
 	a_lone_mistyped_job_dies_before_its_worker_ends \
 	each_mistyped_job_of_a_worker_that_has_worked_dies \
 	a_pool_waits_for_its_first_good_job_before_it_gives_up \

@@ -503,6 +503,15 @@ only_a_terminal_gets_more_columns_in_the_list() {
 	remains | grep -E 'MAX-DEPTH +RATE +KEEP-RESULTS +QUEUE$'
 	remains | grep -E ' 5/s +3600 +listed$'
 	ctl queue list | grep -E 'MAX-DEPTH +QUEUE$'
+	ctl queue set --backoff 1h retried
+	ctl queue push retried job
+	expect_status 1 ctl queue run -1 retried -- false
+	wait_until 10 ctl queue delayed retried
+	on_terminal 'coordctl queue list'
+	wait "$typist"
+	remains | grep -E '^MESSAGES +IN FLIGHT +FAILED +TO RETRY +READERS'
+	remains | grep -E '^0\+1 +0 +1 +1 +0 .* retried$'
+	ctl queue list | grep -E '^MESSAGES +IN FLIGHT +READERS'
 }
 
 # --- the recipe ----------------------------------------------------------------------------------------------------

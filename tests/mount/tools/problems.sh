@@ -164,6 +164,28 @@ queues_and_locks_that_wait() {
 	becomes_well 1
 }
 
+# The first worker reads the queue as a file.
+# Checks J36.
+a_queue_whose_jobs_all_fail() {
+	# shellcheck disable=SC2016 # the inner shell expands it
+	local worker='exec <"$0"; read -r job; exit 3'
+	ctl queue set --backoff 1h deployed
+	seq 2 >"$(queue 2 deployed)"
+	expect_status 3 bash -c "$worker" "$(queue 2 deployed)"
+	expect_status 1 ctl_on 2 queue run -1 -w $((10 * SLOW)) deployed -- sh -c 'printf "no \033[31mdatabase\n" >&2; exit 1'
+	appears 1 queue_failing 'queue deployed: 2 failures and no success in .*; 2 jobs wait for a retry'
+	status_on 1 | grep -E '^  Job [0-9]+ has failed last: .*exit status 1 on .*: no .*database' | grep -v $'\e'
+	expect_no_output "reasons in the report" matching_lines database "$(mnt 1)/status/problems"
+	follow_advice 1 queue_failing 'queue pause'
+	goes 1 queue_failing
+	ctl queue resume deployed
+	appears 1 queue_failing 'queue deployed: '
+	ctl queue push deployed good
+	ctl queue run -1 deployed -- true
+	goes 1 queue_failing
+	ctl queue delete deployed
+}
+
 a_lock_that_was_left_behind() {
 	mkdir "$(lock 2 left)"
 	ctl_on 3 lock run left true &
@@ -407,6 +429,7 @@ run_cases \
 	a_quota_that_is_reached \
 	finished_jobs_that_would_fill_the_store \
 	queues_and_locks_that_wait \
+	a_queue_whose_jobs_all_fail \
 	a_lock_that_was_left_behind \
 	a_lock_on_a_value_whose_holder_hangs \
 	advice_can_be_pasted \

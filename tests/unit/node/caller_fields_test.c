@@ -95,6 +95,8 @@ static void send_want(struct world *w, Wire__QueueWant *sent)
 	p->reader = sent->reader;
 	p->ahead = sent->ahead;
 	p->for_lease = sent->for_lease;
+	sent->only_new &= sent->no_wait;
+	p->only_new = sent->only_new;
 	pops_turn(n);
 	sent->pop = p->number;
 	assert_arrived(sent, caught()->queue_want);
@@ -118,6 +120,7 @@ static void pass_want(struct world *w, void *message)
 	got.index = d->of->index;
 	got.pop = d->key.pop;
 	got.no_wait = d->no_wait;
+	got.only_new = d->only_new;
 	got.for_lease = d->awaits_log;
 	got.waited_ms = n->now_ms - d->asked_ms;
 	got.reader = d->reader;
@@ -132,7 +135,8 @@ static const struct field_rule pop_rules[] = {
 	{"StoredBytes.len", 1, CORE_MESSAGE_MAX},
 	{".pop .worker .name .host .attempt"},
 	/* Only listings of workers have these. */
-	{"QueueWorker.node QueueWorker.id QueueWorker.age_ms", .is_left_out = true},
+	{"QueueWorker.node QueueWorker.id QueueWorker.age_ms QueueWorker.pause_ms",
+		.is_left_out = true},
 	{".more", .is_left_out = true},   /* stands for further frames */
 	{".unseen", .is_left_out = true}, /* is not kept: queue_rate_test.c has its effect */
 	{NULL},
@@ -244,16 +248,27 @@ static void a_listed_pop_arrives_whole(void **state)
 	for_random_messages(*state, &wire__queue_held_pop__descriptor, pop_rules, pass_held);
 }
 
-/* Gives the owner the workers of `counts`. The last one may wait, and the others have a job. */
+/* Gives the owner the workers of `counts`. The last one may wait or pause, and the others have a
+ * job. */
 static void employ(struct world *w, Wire__QueueCounts *counts)
 {
 	counts->consumers = counts->n_workers > 0 && counts->consumers != 0;
-	counts->in_flight = counts->n_workers - counts->consumers;
+	counts->pausing = counts->n_workers > counts->consumers && counts->pausing != 0 &&
+			  counts->consumers == 0;
+	counts->in_flight = counts->n_workers - counts->consumers - counts->pausing;
 	counts->newest_ms = 0;
-	for (size_t i = 0; i < counts->n_workers; i++) {
+	if (counts->pausing) {
+		Wire__QueueWorker *last = counts->workers[counts->in_flight];
+
+		last->id = last->age_ms = 0;
+		last->pause_ms = last->pause_ms % AGE_MAX_MS + 1;
+		pauses_note(node_at(w, owner(w)), last->node, serial(w, 1), last);
+	}
+	for (size_t i = 0; i < counts->n_workers - counts->pausing; i++) {
 		Wire__QueueHeldPop pop = WIRE__QUEUE_HELD_POP__INIT;
 
 		pop.worker = counts->workers[i];
+		pop.worker->pause_ms = 0;
 		if (i < counts->in_flight) {
 			counts->newest_ms = pop.worker->age_ms;
 		} else {
@@ -274,6 +289,7 @@ static void assert_counts_read(const Wire__QueueCounts *sent)
 
 	assert_int_equal(counts.in_flight, sent->in_flight);
 	assert_int_equal(counts.consumers, sent->consumers);
+	assert_int_equal(counts.pausing, sent->pausing);
 	assert_int_equal(counts.newest_ms, sent->newest_ms);
 	assert_int_equal(counts.expected, sent->expected);
 	assert_int_equal(counts.n_workers, sent->n_workers);
@@ -284,6 +300,7 @@ static void assert_counts_read(const Wire__QueueCounts *sent)
 		got.node = workers[i].node;
 		got.id = workers[i].id;
 		got.age_ms = workers[i].age_ms;
+		got.pause_ms = workers[i].pause_ms;
 		assert_arrived(sent->workers[i], &got);
 	}
 }
@@ -304,7 +321,8 @@ static void pass_counts(struct world *w, void *message)
 	counts_frame(n, consumer(w, 0), &question);
 	assert_arrived(sent, caught()->queue_counts);
 	assert_counts_read(sent);
-	for (size_t i = 0; i < sent->n_workers; i++) {
+	pauses_forget(n, UINT64_MAX);
+	for (size_t i = 0; i < sent->n_workers - sent->pausing; i++) {
 		delivery_forget(n, delivery_by_key(n, sent->workers[i]->node, FIRST_POP + i));
 	}
 }

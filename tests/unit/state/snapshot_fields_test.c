@@ -94,10 +94,14 @@ static const struct field_rule rules[] = {
 	/* These are not replicated. */
 	{"QueueSummary.done QueueSummary.failed QueueSummary.retried QueueSummary.oldest_unix_ms",
 		.is_left_out = true},
+	{"QueueSummary.failures QueueSummary.first_failure_unix_ms QueueSummary.unexplained "
+	 "QueueSummary.last_failure_unix_ms QueueSummary.last_failed_id",
+		.is_left_out = true},
 	/* These need far more claims and removals than a history has. */
 	{"SnapLock.more SnapRemovals.known_from", .is_left_out = true},
 	/* Only frames have these. */
-	{"QueueWorker.id QueueWorker.age_ms EndedJob.fate", .is_left_out = true},
+	{"QueueWorker.id QueueWorker.age_ms QueueWorker.pause_ms EndedJob.fate",
+		.is_left_out = true},
 	/* Only commands have the first, and the others follow from it: see token_test.c. */
 	{"ClientToken.replaces ClientToken.scope ClientToken.was_unlimited", .is_left_out = true},
 	/* The leader's repairs of damaged chunks. */

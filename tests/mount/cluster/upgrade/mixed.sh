@@ -182,12 +182,25 @@ share_failing_jobs() {
 	kill "${workers[@]}"
 }
 
+# works_through_pauses QUEUE RELEASE:MACHINE: the worker buries four bad jobs, and does a good one.
+works_through_pauses() {
+	ctl new 1 queue set --backoff 0.1s "$1"
+	seq 4 | ctl new 1 queue push "$1"
+	wait_until 10 test -e "$(queue "${2#*:}" "$1")"
+	"${builds[${2%:*}]}/coordctl" --socket "$cluster/node${2#*:}/http.sock" queue run "$1" -- grep -x good &
+	wait_until 30 is_left "$1@dead" "1 2 3 4"
+	ctl new 1 queue push --wait -w $((30 * SLOW)) "$1" good
+	kill $!
+}
+
 failing_jobs_are_shared_with_old_members() {
 	install_release old
 	mc up --clients 1
 	change_to new 1
 	change_to new 2
 	share_failing_jobs members new:1 old:2 old:3 old:c1
+	works_through_pauses at_new new:1
+	works_through_pauses at_old new:3
 }
 
 # Node 1 is new, and node 3 is not.
@@ -261,6 +274,8 @@ a_key_holds_at_both_releases_and_after_the_last_upgrade() {
 failing_jobs_are_shared_with_an_old_client() {
 	runs c1 old
 	share_failing_jobs client new:1 old:2 old:c1
+	works_through_pauses of_client new:c1
+	works_through_pauses of_old_worker old:2
 }
 
 an_old_client_does_jobs_of_a_queue_with_results_and_a_rate() {
