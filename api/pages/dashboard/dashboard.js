@@ -10,6 +10,7 @@ import {showDetails} from './details.js';
 import {$, count, machine, setTime} from './dom.js';
 import {showEphemeral} from './ephemeral.js';
 import {filterEvents, follow} from './events.js';
+import {addLastReasons} from './failures.js';
 import {showJob} from './job.js';
 import {showLeases} from './leases.js';
 import {alarms, filterLists, showLocks, showProblems, showQueues} from './lists.js';
@@ -54,6 +55,7 @@ async function refresh() {
 	else if (problems.total) state('calm', `Look at ${count(problems.total, 'lock', 'locks')} that others wait for`);
 	else if (hasTwoVoters(nodes)) state('calm', 'No server may fail');
 	else state('good', 'All is well');
+	addLastReasons(problems.problems);
 	showProblems(problems);
 	showQueues(queues, problems.problems, past);
 	showLocks(locks, problems.problems, past);

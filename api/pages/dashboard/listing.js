@@ -37,7 +37,7 @@ export async function findOldReason(queue, m) {
  * @param {Source} source @param {string | undefined} after @param {number} count
  * @returns {Promise<{messages: any[], next?: string}>}
  */
-async function peek({queue, list}, after, count) {
+export async function peek({queue, list}, after, count) {
 	const body = {queue_name: list === 'dead' ? `${queue}@dead` : queue, delayed: list === 'delayed', after, count};
 	const answer = await askJson('/queue/peek', body).catch((error) => {
 		if (!isRefusal(error, 404)) throw error;

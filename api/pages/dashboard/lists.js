@@ -6,7 +6,7 @@ import {$, age, colour, count, el, empty, machine, name, number, sentence, show,
 import {cronLink, queueLink} from './route.js';
 import {rewindTables, showTable} from './table.js';
 
-/** @typedef {{kind: string, grave: boolean, name?: string, path?: string, text: string, advice: string, worker?: any, hosts?: {node: number, host: string}[]}} Problem */
+/** @typedef {{kind: string, grave: boolean, name?: string, path?: string, text: string, advice: string, worker?: any, reason?: string, hosts?: {node: number, host: string}[]}} Problem */
 
 /** The text that names must contain, in lower case. */
 let find = '';
@@ -70,6 +70,7 @@ export function showProblems({total, problems}) {
 	show('problems', problems.map((p) => el('li', {class: p.grave ? 'grave' : isWait(p) ? 'calm' : null},
 		place(p) ? el('a', {href: place(p), 'data-key': `${p.kind} ${p.name}`}, title(p)) : el('b', {}, title(p)),
 		': ', sentence(p.text), hosts(p), p.worker && ['. The worker is ', el('bdi', {}, who(p.worker)), p.worker.host && [' on ', name(p.worker.host)]],
+		p.reason && el('div', {}, 'The last reason: ', el('span', {class: 'reason'}, name(p.reason))),
 		el('div', {class: 'quiet'}, 'Next step: ', sentence(p.advice), '.'))),
 	total > problems.length && el('li', {}, `and ${number(total - problems.length)} more`));
 }

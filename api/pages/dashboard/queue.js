@@ -1,16 +1,21 @@
-// queue.js - the page of one queue: its buttons, charts, settings, finished jobs and workers.
+// queue.js - the page of one queue: its buttons, charts, settings, failures, finished jobs and workers.
 //
 // The node decides who may see and change the messages.
 import {pauseButton, purgeButton} from './act.js';
 import {askJson, explain, isWritable} from './ask.js';
 import {axesChart, barChart, unlistedDepths} from './charts.js';
-import {$, age, el, empty, exactSpan, facts, machine, name, number, shorten, show, span, who} from './dom.js';
+import {$, age, clusterTime, el, empty, exactSpan, facts, machine, name, number, shorten, show, span, who} from './dom.js';
+import {closeFailures, showFailures} from './failures.js';
 import {LISTS, body, closeMessages, showMessages} from './messages.js';
 import {opened, queueLink} from './route.js';
 import {rewindTables, showTable} from './table.js';
 
 const JOBS_IN_FLIGHT = 200; // whose bodies are read; the node lists as many workers
 const BODY_CHARACTERS = 100;
+
+/** @param {any} w a worker without a job */
+const idle = (w) => (w.pause ? el('span', {class: 'waiting'}, `pauses after failures, until ${new Date(clusterTime() + w.pause * 1000).toLocaleTimeString('en-GB')}`)
+	: el('span', {class: 'quiet'}, 'waits for one'));
 
 /** @param {string} queue @param {any} answer of /queue/workers @param {any[]} messages the first ones of the queue */
 function showWorkers(queue, answer, messages) {
@@ -24,7 +29,7 @@ function showWorkers(queue, answer, messages) {
 		el('small', {}, el('a', {href: queueLink(queue, opened('list'), id), 'data-key': `open ${id}`}, `Job ${id}`))];
 	showTable('workers', [['Worker', 'text'], ['Current job', 'text'], ['For', 'num']], answer.workers, (w) => el('tr', {},
 		el('td', {class: 'text'}, el('bdi', {}, who(w)), el('small', {}, el('bdi', {}, machine(w)))),
-		el('td', {class: 'text'}, w.id == null ? el('span', {class: 'quiet'}, 'waits for one') : job(w.id)),
+		el('td', {class: 'text'}, w.id == null ? idle(w) : job(w.id)),
 		el('td', {class: 'num'}, span(w.age * 1000))), answer.total - answer.workers.length);
 }
 
@@ -65,6 +70,7 @@ export function closeQueue() {
 	for (const id of ['h-queue', 'queue-buttons', 'queue-overview']) show(id);
 	hideParts(true);
 	showFinished('', null);
+	closeFailures();
 	closeMessages();
 	rewindTables();
 }
@@ -97,4 +103,5 @@ export async function showQueue() {
 		history.replaceState(null, '', queueLink(queue, list, opened('job') || undefined)); // or the list would change by itself
 	}
 	await showMessages(queue, list, {totals: {queued: q?.depth || 0, delayed: q ? q.delayed + q.retrying : 0, dead}, inFlight, writable});
+	if (queue === opened('queue')) await showFailures(queue, q?.to_retry || 0, dead);
 }

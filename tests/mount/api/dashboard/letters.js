@@ -12,6 +12,8 @@ async function look(page) {
 	assert.equal(queues.width, main.width);
 	await press(page, 'link', '400 dead letters of mails');
 	await shows(page, '#tabs', 'Delayed 1'); // a pending retry
+	await shows(page, '#failures tbody tr:first-child', /^connection refused.*398398$/);
+	await shows(page, '#failures tr', /^550 <b>mailbox<\/b> is full.*11$/);
 	await shows(page, '#jobs tr', /reminder.*exit status 9 on old-host/);
 	await shows(page, '#jobs tr', /customer3@.*connection refused/);
 }

@@ -138,6 +138,7 @@ const looks = {
 		await page.locator('#queue-list a', {hasText: /^thumbnails$/}).click();
 		await shows(page, '.axes', /\d+ min ago.*now/);
 		await shows(page, '#workers tr', /sh \d+.*node 1.*panorama\.tiff/);
+		await shows(page, '#failures tr', /^exit status 1: not an image.* on .*22$/);
 		await press(page, 'link', /^Queued/);
 		await shows(page, '#jobs tr', /panorama\.tiff.*in flight/);
 		await shows(page, '#jobs tr', 'harbour.jpg');
