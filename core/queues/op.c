@@ -869,6 +869,7 @@ struct core_queue_op *queue_op_push(struct node *n, const struct core_push *push
 	Wire__QueuePush w = WIRE__QUEUE_PUSH__INIT;
 	Wire__Command *command = WIRE_COMMAND(QUEUE_PUSH, queue_push, &w);
 	Wire__PushKey once = WIRE__PUSH_KEY__INIT;
+	Wire__Author author;
 	struct bearer_wire bearer;
 	struct core_queue_op *op;
 	bool stores;
@@ -896,6 +897,7 @@ struct core_queue_op *queue_op_push(struct node *n, const struct core_push *push
 		}
 		command->format = WIRE_FORMAT_RESTORED_JOBS;
 		w.restore = restore;
+		author_stamp(n, command, &author);
 	}
 	stores = route(n, push->last, store_takes(n, push->n, push_bytes(push)), ST_OK) != TO_LOG;
 	(stores ? put_lengths : put_messages)(push, &w);

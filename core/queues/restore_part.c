@@ -10,6 +10,7 @@
 
 #include <stdio.h>
 
+#include "core/base/author.h"
 #include "core/queues/internal.h"
 
 /* All restores share one account of push keys, so another user may finish what one has begun. */
@@ -22,6 +23,7 @@ struct core_restore {
 	struct core_queue_op *op; /* borrowed; or NULL */
 	core_restore_fn *done;
 	void *arg;
+	struct core_author author;
 	size_t name_len;
 	char name[QUEUE_NAME_MAX]; /* NAME or NAME@dead */
 	size_t n_lost;
@@ -119,6 +121,8 @@ static void push(struct core_restore *r, const struct core_page *page)
 static void looked(void *arg, enum status st)
 {
 	struct core_restore *r = arg;
+	const struct core_author author = r->author;
+	CORE_ACT_AS(core_of_node(r->node), &author);
 
 	if (st != ST_OK) {
 		r->done(r->arg, st, NULL);
@@ -162,6 +166,7 @@ struct core_restore *core_queue_restore(struct core *c, struct core_name name,
 	r->part = w;
 	r->done = done;
 	r->arg = arg;
+	r->author = author_of_call(r->node);
 	r->name_len = (size_t)snprintf(r->name, sizeof r->name, "%.*s%s", (int)name.len,
 		(const char *)name.bytes, w->dead ? CORE_QUEUE_DEAD : "");
 	r->look = look_at_backup(r->node, w, looked, r);

@@ -28,6 +28,7 @@ const sentences = {
 	'queue.changed': (e) => [actor(e), ' has set ', name(e.settings), ' for ', name(e.queue)],
 	'queue.messages_removed': (e) => [actor(e), ` has removed ${count(e.messages, 'message', 'messages')} from `, name(e.queue)],
 	'queue.requeued': (e) => [actor(e), ` has requeued ${count(e.messages, 'message', 'messages')} of `, name(e.queue)],
+	'queue.restored': (e) => [actor(e), ' has restored ', name(e.queue), ' from a backup'],
 	'queue.skipped': (e) => [actor(e), ` has skipped ${count(e.messages, 'lost message', 'lost messages')} of `, name(e.queue)],
 	'lock.break_asked': (e) => [actor(e), ' has asked to break the lock ', name(e.path ?? e.lock)],
 	'lock.break_announced': (e) => [actor(e), ' has given notice to the holder of ', name(e.path ?? e.lock)],

@@ -112,6 +112,17 @@ static void describe_queue_removal(struct acts *all, const Wire__QueueRemove *w,
 	a->budget = &all->queue_removals;
 }
 
+/* A restore has many parts. Only the first one is reported, which alone has no key. */
+static void describe_restore(const Wire__QueuePush *w, struct act *a)
+{
+	if (w->restore != NULL && w->once == NULL &&
+		memchr(w->name.data, '@', w->name.len) == NULL) {
+		a->audit.event = "queue.restored";
+		a->audit.field = "queue";
+		a->audit.name = (struct core_name){w->name.data, w->name.len};
+	}
+}
+
 /* --- locks ---------------------------------------------------------------------------------- */
 
 /* No "lock.forced" follows if the holder then ends its lease, or is one of several. */
@@ -164,6 +175,9 @@ static void describe(
 		} else {
 			describe_move(n, all, c, a);
 		}
+		break;
+	case WIRE__COMMAND__OP_QUEUE_PUSH:
+		describe_restore(cmd->queue_push, a);
 		break;
 	case WIRE__COMMAND__OP_QUEUE_SET_ATTR:
 		describe_settings(n, all, cmd->queue_set_attr, a);

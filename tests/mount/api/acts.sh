@@ -95,6 +95,12 @@ request_queue_delete() {
 	by_admin "$event" 'queue="delete"'
 }
 
+# The part has only the mode of a new queue.
+request_queue_restore() {
+	ask /queue/restore '{"queue_name":"restore","part":"IgNApAM="}'
+	by_admin "$event" 'queue="restore"'
+}
+
 request_cache_remove() {
 	ask /cache/write "{\"key\":\"dir/key\",\"value\":\"$BYTES\"}"
 	ask /cache/remove '{"key":"dir/key"}'
