@@ -230,6 +230,7 @@ core_sources = files(
   'state/shares.c',
   'state/slice_digest.c',
   'state/snapshot.c',
+  'state/stored_count.c',
   'state/state.c',
   'state/tally.c',
   'state/thin.c',

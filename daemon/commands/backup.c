@@ -186,15 +186,31 @@ static void on_left_out(void *arg, const struct backup_gap *gap)
 		(unsigned long long)gap->last_id);
 }
 
+static void print_saved(FILE *to, bool json, unsigned long long index, unsigned long long bytes,
+	unsigned long long in_redis)
+{
+	if (json) {
+		(void)fprintf(to, "{\"index\":%llu,\"bytes\":%llu,\"redis_bytes\":%llu}\n", index,
+			bytes, in_redis);
+	} else if (in_redis == 0) {
+		(void)fprintf(to, "all up to entry %llu of the log, %llu bytes\n", index, bytes);
+	} else {
+		(void)fprintf(to,
+			"up to entry %llu of the log, %llu bytes. Another %llu bytes are in Redis, "
+			"and not in this file: back up Redis now\n",
+			index, bytes, in_redis);
+	}
+}
+
 int ctl_backup(const struct ctl *ctl)
 {
 	CLEANUP(freep) char *part = NULL;
 	struct client *c = NULL;
 	const char *dir = ctl->dir, *file = ctl->operands[0];
-	char err[1024] = "the backup has vanished";
+	char err[1024] = "";
 	struct snap_id id;
 	struct stat st;
-	uint64_t left_out = 0;
+	uint64_t left_out = 0, in_redis = 0;
 	const struct backup_salvage salvage = {on_left_out, &left_out};
 	const bool piped = strcmp(file, "-") == 0;
 	int spool = -1;
@@ -223,9 +239,9 @@ int ctl_backup(const struct ctl *ctl)
 	}
 	if ((dir != NULL && backup_of_dir(dir, part, ctl->salvage ? &salvage : NULL, err,
 				    sizeof err) < 0) ||
-		backup_check(part, &id, err, sizeof err) < 0 || stat(part, &st) < 0) {
+		backup_check(part, &id, &in_redis, err, sizeof err) < 0 || stat(part, &st) < 0) {
 		(void)unlink(part); /* not usable */
-		fail(c, "%s", err);
+		fail(c, "%s", err[0] != '\0' ? err : "the backup has vanished");
 	}
 	if (piped) {
 		(void)signal(SIGPIPE, SIG_IGN); /* the node must hear of the failure */
@@ -237,10 +253,7 @@ int ctl_backup(const struct ctl *ctl)
 		report_saved(c);
 	}
 	client_free(c);
-	(void)fprintf(piped ? stderr : stdout,
-		ctl->json ? "{\"index\":%llu,\"bytes\":%llu}\n"
-			  : "all up to entry %llu of the log, %llu bytes\n",
-		(unsigned long long)id.index, (unsigned long long)st.st_size);
+	print_saved(piped ? stderr : stdout, ctl->json, id.index, (uint64_t)st.st_size, in_redis);
 	return left_out > 0 ? CTL_NO : CTL_OK;
 }
 

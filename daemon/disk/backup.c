@@ -23,6 +23,7 @@
 #include "core/state/queues/last_run.h"
 #include "core/state/queues/leased.h"
 #include "core/state/state.h"
+#include "core/state/stored_count.h"
 #include "core/wire.h"
 
 #define SLICE_BYTES (1u << 20) /* of the state, held in memory at a time */
@@ -58,9 +59,26 @@ static int walk(const char *file, snap_piece_fn *piece, void *ctx, struct snap_i
 	return snap_file_walk(&here, fd, name, *ret_id, piece, ctx, err);
 }
 
-int backup_check(const char *file, struct snap_id *ret_id, char *err, size_t err_size)
+static int count_stored(void *ctx, const void *data, size_t len)
 {
-	return walk(file, NULL, NULL, ret_id, (struct snap_err){.text = err, .size = err_size});
+	return stored_count_feed(ctx, data, len);
+}
+
+int backup_check(const char *file, struct snap_id *ret_id, uint64_t *ret_stored_bytes, char *err,
+	size_t err_size)
+{
+	struct stored_count count = {0};
+	int rc;
+
+	err[0] = '\0';
+	rc = walk(file, count_stored, &count, ret_id,
+		(struct snap_err){.text = err, .size = err_size});
+	wire_buf_fini(&count.rest);
+	*ret_stored_bytes = count.bytes;
+	if (rc < 0 && err[0] == '\0') {
+		return fail_with(-EUCLEAN, err, err_size, "%s: its content is damaged", file);
+	}
+	return rc;
 }
 
 struct loading {

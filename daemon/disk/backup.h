@@ -34,8 +34,10 @@ struct backup_salvage {
 };
 
 /* Each returns 0 or a negative errno, with one sentence in `err`. */
-/* Reads the whole file. -EUCLEAN: damaged, or not a backup. */
-int backup_check(const char *file, struct snap_id *ret_id, char *err, size_t err_size);
+/* Reads the whole file, and counts the bytes that are in the store instead. -EUCLEAN: damaged, or
+ * not a backup. */
+int backup_check(const char *file, struct snap_id *ret_id, uint64_t *ret_stored_bytes, char *err,
+	size_t err_size);
 /* Reads the whole file into a state with the values and messages that a restore would bring back.
  */
 int backup_load(const char *file, struct backup_backlog *backlog, struct state **ret_state,

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# store_backup.sh - coordctl restore --to names the values and jobs whose bytes are in Redis, and queue restore those that Redis has dropped.
+# store_backup.sh - coordctl backup counts the bytes that are in Redis, restore --to names their values and jobs, and queue restore those that Redis has dropped.
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
@@ -14,6 +14,7 @@ export COORDFS_STORE=redis
 cluster_up 1 --store-inline 1K
 
 what_is_in_redis_is_listed_and_the_rest_is_written() {
+	local in_redis
 	in_new_dir
 	ctl queue push jobs first
 	printf %0200000d 0 | ctl queue push jobs
@@ -21,7 +22,9 @@ what_is_in_redis_is_listed_and_the_rest_is_written() {
 	ctl put app/small 1
 	seq 100000 | dd of="$(value 1 app/large)" bs=1M iflag=fullblock conv=fsync status=none
 	ln "$(value 1 app/large)" "$(value 1 $'odd\033')"
-	ctl backup backup
+	in_redis=$((200000 + $(seq 100000 | wc -c)))
+	ctl backup backup | grep "^up to entry [0-9]* of the log, [0-9]* bytes. Another $in_redis bytes are in Redis"
+	expect_equal "$in_redis" "$(ctl --json backup backup | jq .redis_bytes)" "the bytes in Redis"
 	expect_status 125 ctl restore backup --to out 2>"$work/said"
 	grep 'in Redis$' "$work/said" | diff - <(printf 'coordctl: %s is in Redis\n' 'cache/app/large: the value' "\$'cache/odd\\033': the value" 'queues/jobs: 1 job')
 	expect_equal "out/cache/app/small out/queues/jobs" "$(find out -type f | sort | xargs)" "the files"
