@@ -54,7 +54,8 @@ struct api_options {
 	void (*serve_closes)(void *ctx); /* of the mount, if there is one: fs_serve_closes() */
 	size_t (*kill_command)(
 		uint32_t pid, uint32_t uid, uint64_t seen_ms); /* fs/proc/command.h */
-	const Wire__SavedApi *inherited; /* from the predecessor, borrowed; NULL: nothing */
+	char *(*store_report)(void *ctx); /* the servers of Redis, as JSON; the caller frees it */
+	const Wire__SavedApi *inherited;  /* from the predecessor, borrowed; NULL: nothing */
 	/* Replace this process by a new one. `done` is called once, with a text that says why not,
 	 * or with NULL just before that happens. */
 	void (*restart)(void *ctx, void (*done)(void *arg, const char *refusal), void *arg);

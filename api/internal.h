@@ -138,6 +138,7 @@ void api_checks_close(struct api *a);
 /* --- reports, probes and pages (reports.c, page.c) ------------------------------------- */
 
 api_handler api_get_report;
+api_handler api_get_store;
 api_handler api_get_metrics;
 api_handler api_get_health;
 api_handler api_get_live;

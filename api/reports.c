@@ -19,6 +19,13 @@ void api_get_report(struct api *a, struct http_request *r, const struct fields *
 	api_report(a, r, api_route(r)->report);
 }
 
+void api_get_store(struct api *a, struct http_request *r, const struct fields *f)
+{
+	char *text = a->o.store_report(a->o.ctx);
+
+	http_answer_shared(r, "application/json", text, strlen(text), free, text);
+}
+
 /* Reports whether this node can serve requests that need the cluster. */
 void api_get_health(struct api *a, struct http_request *r, const struct fields *f)
 {

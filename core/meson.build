@@ -51,6 +51,7 @@ core_sources = files(
   'cache/recent.c',
   'cache/stalls.c',
   'cache/sync.c',
+  'cache/throttle.c',
   'cache/value.c',
   'cache/written.c',
   'clients/feed.c',

@@ -13,6 +13,7 @@ ctl_sources = files(
   'cluster/fatal_table.c',
   'cluster/log_table.c',
   'cluster/progress.c',
+  'cluster/redis_servers.c',
   'cluster/report.c',
   'cluster/token.c',
   'cluster/token_users.c',

@@ -439,6 +439,12 @@ static void on_serve_closes(void *ctx)
 	}
 }
 
+/* api_options.store_report */
+static char *on_store_report(void *ctx)
+{
+	return server_store_report(((struct daemon *)ctx)->server);
+}
+
 /* api_options.restart */
 static void on_restart(void *ctx, void (*done)(void *arg, const char *refusal), void *arg)
 {
@@ -485,6 +491,7 @@ static void start_api(struct daemon *d)
 		.lock_ended = on_lock_ended,
 		.serve_closes = on_serve_closes,
 		.kill_command = command_kill,
+		.store_report = on_store_report,
 		.restart = on_restart,
 		.inherited = d->inherited.process != NULL ? d->inherited.process->api : NULL,
 	};

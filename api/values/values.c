@@ -430,6 +430,7 @@ static void want_value(struct value_op *v, uint64_t dir, struct core_name name)
 	v->op = core_cache_want(v->api->o.core, dir, name, v->what != VALUE_READ, on_there, v);
 	if (v->what == VALUE_WRITE) {
 		core_cache_without_bytes(v->op);
+		core_cache_will_write(v->op, core_data_size(v->data));
 	}
 }
 

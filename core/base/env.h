@@ -165,6 +165,8 @@ struct env {
 	/* For reports: why the store cannot be used, as a borrowed text. NULL: it can. */
 	const char *(*store_fault)(void *ctx);
 	enum store_state (*store_state)(void *ctx); /* NULL: always STORE_READY */
+	/* Has a put had to wait for a slow replica lately? NULL: never. */
+	bool (*store_lags)(void *ctx);
 
 	/* --- the end --- */
 	/* The node cannot go on, because its state machine cannot apply an entry or load a

@@ -122,6 +122,7 @@ static void expire(struct node *n)
 void caches_tick(struct node *n)
 {
 	images_write_deferred(n);
+	throttle_tick(n);
 	images_tick(n);
 	losses_tick(n);
 	loans_tick(n);

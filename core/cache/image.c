@@ -168,6 +168,7 @@ static void image_free(struct cache_image *im)
 void image_drop(struct node *n, struct cache_image *im, enum status st)
 {
 	HASH_DEL(n->caches->images_by_file, im);
+	throttle_image_dropped(n, im);
 	losses_journal(n, im->is.file);
 	DL_DELETE(n->caches->images, im);
 	DL_DELETE2(im->line->images, im, line_prev, line_next);
@@ -445,14 +446,14 @@ static void pack_load(struct cache_load *l, const Wire__Command *command)
 
 /* Give up the put, and take its bytes into the command. The other commands of the flight keep
  * their bytes in the store: otherwise a full store would seem to have room again. */
-static void bypass_store(struct node *n, struct cache_load *l)
+static void bypass_store(struct node *n, struct cache_load *l, bool is_under_way)
 {
 	Wire__Command *command = unpack_with_bytes(l);
 
 	pack_load(l, command);
 	wire__command__free_unpacked(command, NULL);
 	HASH_DEL(n->caches->loads, l);
-	store_drop_thing(n, &l->stored);
+	(is_under_way && store_lags(n) ? throttle_keep_put : store_drop_thing)(n, &l->stored);
 	l->stored = (struct stored_thing){0};
 	l->ready = true;
 }
@@ -467,7 +468,7 @@ static void reroute(struct node *n, struct cache_image *im)
 	}
 	DL_FOREACH (im->loads, l) {
 		if (!l->ready) {
-			bypass_store(n, l);
+			bypass_store(n, l, true);
 		}
 	}
 	submit_loads(n, im);
@@ -579,6 +580,7 @@ void image_write(struct node *n, struct cache_image *im)
 	im->at = 0;
 	im->begun = im->sent = false;
 	im->failed = ST_OK;
+	throttle_flight_begins(n, im);
 	fly(n, im);
 }
 
@@ -722,6 +724,7 @@ static void arrived(struct node *n, struct cache_image *im)
 	im->base_revision = im->flight.revision;
 	im->flight.revision = 0;
 	im->hidden = im->hidden && !im->flight_show;
+	throttle_flight_arrived(n, im);
 	im->in_log = false;
 	n->caches->counters.written_back++;
 	losses_journal(n, im->is.file);
@@ -797,7 +800,7 @@ static void landed(struct node *n, void *arg, const struct command *c)
 
 bool images_store(const struct node *n, const struct stored_thing *thing)
 {
-	return TABLE_FIND(n->caches->loads, *thing) != NULL;
+	return TABLE_FIND(n->caches->loads, *thing) != NULL || throttle_has_put(n, thing);
 }
 
 bool images_stored(struct node *n, const struct stored_thing *thing, enum status st)
@@ -805,6 +808,10 @@ bool images_stored(struct node *n, const struct stored_thing *thing, enum status
 	struct cache_load *l = TABLE_FIND(n->caches->loads, *thing);
 	struct cache_image *im;
 
+	if (throttle_has_put(n, thing)) {
+		throttle_drop_put(n);
+		return true;
+	}
 	if (l == NULL) {
 		return false;
 	}
@@ -815,7 +822,7 @@ bool images_stored(struct node *n, const struct stored_thing *thing, enum status
 	im = l->image;
 	l->ready = st == ST_OK;
 	if (!l->ready && !goes_to_store(n, im, true, st)) {
-		bypass_store(n, l);
+		bypass_store(n, l, false);
 	}
 	submit_loads(n, im);
 	line_queue(n, im->line); /* a change of its name may wait for this */
@@ -874,7 +881,7 @@ static void image_tick(struct node *n, struct cache_image *im)
 	}
 	if (im->line->leaving || im->syncs != NULL || n->stopping || image_is_awaited(n, im) ||
 		(owed && (n->now_ms >= im->since_ms + n->o.writeback_ms / 2 ||
-				 ends_quiet(n, im, v)))) {
+				 ends_quiet(n, im, v) || throttle_awaits(n, im)))) {
 		image_write(n, im);
 	}
 }
@@ -887,6 +894,7 @@ void images_tick(struct node *n)
 	n->caches->due_ms = UINT64_MAX;
 	DL_FOREACH_SAFE (n->caches->images, im, next) {
 		if (!settle(n, im)) {
+			im->in_log = im->in_log || throttle_gives_up(n, im);
 			reroute(n, im);
 			image_tick(n, im);
 		}
@@ -895,6 +903,7 @@ void images_tick(struct node *n)
 
 void images_session_lost(struct node *n)
 {
+	throttle_drop_put(n);
 	while (n->caches->images != NULL) {
 		struct cache_image *im = n->caches->images;
 

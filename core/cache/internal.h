@@ -15,6 +15,7 @@
  *   losses.c  values that have lost bytes
  *   image.c   changes that main memory lacks, and their write-back
  *   written.c up to which change of this node main memory is complete, for acks and pushes
+ *   throttle.c  who waits while a replica of the store lags
  *   bytes.c   bytes that main memory has in the store, fetched with a line
  *   home.c    the home's side: the holders of each line, and the requests for it
  *   sync.c    a new view: each node lists its lines to their homes
@@ -103,10 +104,11 @@ struct cache_line {
 	uint64_t changed_ms; /* the last change here, or the grant for one; 0: none */
 	struct cache_loan loan;
 	enum cache_recall recall;
-	bool served;   /* used since the grant: may be given back */
-	bool was_read; /* read since the grant */
-	bool leaving;  /* the recall is being executed: change nothing here any more */
-	bool unsure;   /* the kernel still caches pages from a lost session */
+	bool throttled; /* core_cache_change() has just refused bulk: its caller begins a wait */
+	bool served;    /* used since the grant: may be given back */
+	bool was_read;  /* read since the grant */
+	bool leaving;   /* the recall is being executed: change nothing here any more */
+	bool unsure;    /* the kernel still caches pages from a lost session */
 	struct core_cache_op *pinned;  /* borrowed: a change of names that relies on the line */
 	struct core_cache_op *waits;   /* utlist by wait_prev/wait_next */
 	struct core_cache_op *watches; /* the same; they keep the line here while nothing changes */
@@ -153,6 +155,26 @@ struct cache_load {
 	UT_hash_handle hh;              /* caches->loads, by `stored` */
 };
 
+/* What throttle.c knows of an image. */
+struct cache_bulk {
+	uint64_t unsent_bytes;  /* changed bytes that belong in the store, and are in no flight */
+	uint64_t sent_bytes;    /* those of the flight */
+	uint64_t sent_ms;       /* when the flight began */
+	uint64_t pending_bytes; /* throttle.bytes at that time */
+	bool is_followed;       /* a push waits for the flight */
+};
+
+struct cache_throttle {
+	uint64_t bytes;      /* unsent and sent ones of all images */
+	uint64_t sent_bytes; /* only the sent ones */
+	uint64_t window_bytes;
+	struct stored_thing given_up; /* a put whose bytes have gone into the log; number 0: none */
+	/* At the last tick: */
+	bool lagged;
+	bool writers_wait; /* an operation is THROTTLED */
+	bool others_wait;  /* another one waits to change a value */
+};
+
 /* A value that main memory lacks: changed by this node, or received from another one. While it is
  * written back it is "in flight"; changes made meanwhile need another flight. */
 struct cache_image {
@@ -187,6 +209,7 @@ struct cache_image {
 	struct cache_load *loads; /* utlist; owned: the commands that are not submitted yet */
 	enum status failed;
 	bool in_log; /* until a flight has arrived, its bytes go into the log, not to the store */
+	struct cache_bulk bulk;
 
 	struct core_cache_op *syncs;     /* utlist by wait_prev/wait_next */
 	struct cache_image *prev, *next; /* caches->images, or caches->dropped */
@@ -206,13 +229,14 @@ struct cache_keys {
 };
 
 enum cache_op_state {
-	CACHE_OP_WAITS,   /* waits for `line` */
-	CACHE_OP_READY,   /* has the line; on the list of answers */
-	CACHE_OP_SYNCS,   /* waits for the write-back of `image` */
-	CACHE_OP_FOLLOWS, /* waits for the write-back of all changes up to `last_change` */
-	CACHE_OP_WATCHES, /* waits for a change of `line`, of a tree, or of its path */
-	CACHE_OP_FLIES,   /* its command is on its way into the log */
-	CACHE_OP_DONE,    /* on the list of answers, with `status` */
+	CACHE_OP_WAITS,     /* waits for `line` */
+	CACHE_OP_THROTTLED, /* waits while throttle_is_closed(), and then for its line */
+	CACHE_OP_READY,     /* has the line; on the list of answers */
+	CACHE_OP_SYNCS,     /* waits for the write-back of `image` */
+	CACHE_OP_FOLLOWS,   /* waits for the write-back of all changes up to `last_change` */
+	CACHE_OP_WATCHES,   /* waits for a change of `line`, of a tree, or of its path */
+	CACHE_OP_FLIES,     /* its command is on its way into the log */
+	CACHE_OP_DONE,      /* on the list of answers, with `status` */
 };
 
 /* A name on the path of a watch. */
@@ -225,6 +249,7 @@ struct core_cache_op {
 	struct node *node; /* borrowed */
 	enum cache_op_state state;
 	bool change;
+	bool is_bulk;          /* its change brings bytes for the store */
 	bool no_bytes;         /* the line is enough: see core_cache_without_bytes() */
 	uint64_t dir;          /* the directory of `name`, if there is one; otherwise 0 */
 	struct core_name name; /* its bytes are owned */
@@ -351,6 +376,7 @@ struct caches {
 	bool may_lack_closed;    /* false: main memory has all closed changes */
 	uint64_t n_closed_lost;  /* images that were lost with such a change */
 	uint64_t untracked_loss; /* the highest lost revision that `losses` does not have */
+	struct cache_throttle throttle;
 	bool has_unlogged_losses;
 	struct audit_budget loss_lines; /* of the log */
 	struct core_cache_op *follows;  /* utlist by wait_prev/wait_next, oldest first */
@@ -529,6 +555,24 @@ bool image_is_awaited(const struct node *n, const struct cache_image *im);
 void image_close(struct node *n, struct cache_image *im);
 /* Does main memory lack one of them? */
 bool image_has_closed_changes(const struct node *n, const struct cache_image *im);
+
+/* throttle.c */
+/* Must a change whose bytes belong in the store wait? */
+bool throttle_is_closed(const struct node *n);
+/* Such a change was made. */
+void throttle_count(struct node *n, struct cache_image *im, uint64_t bytes);
+void throttle_flight_begins(struct node *n, struct cache_image *im);
+void throttle_flight_arrived(struct node *n, struct cache_image *im);
+void throttle_image_dropped(struct node *n, struct cache_image *im);
+/* Must the rest of the flight go into the log? */
+bool throttle_gives_up(const struct node *n, const struct cache_image *im);
+/* Does a writer wait for the write-back of this image? */
+bool throttle_awaits(const struct node *n, const struct cache_image *im);
+/* Take over a put that was given up, until the store answers it. */
+void throttle_keep_put(struct node *n, const struct stored_thing *thing);
+bool throttle_has_put(const struct node *n, const struct stored_thing *thing);
+void throttle_drop_put(struct node *n);
+void throttle_tick(struct node *n);
 
 /* hold.c */
 void image_hold(struct node *n, struct cache_image *im);

@@ -38,6 +38,8 @@ void cache_op_detach(struct node *n, struct core_cache_op *op)
 		DL_DELETE2(op->line->waits, op, wait_prev, wait_next);
 		line_queue(n, op->line);
 		break;
+	case CACHE_OP_THROTTLED:
+		break;
 	case CACHE_OP_READY:
 		op->line->n_answering--;
 		line_queue(n, op->line);
@@ -142,6 +144,22 @@ static bool may_have_line(struct node *n, uint64_t key, bool change)
 	       node_report_unless(n, access_line(n->state, n->rights, key, change, &lacks), &lacks);
 }
 
+/* A throttled operation waits for no line, so that other programs and nodes can use the value. */
+static void begin_wait(struct node *n, struct core_cache_op *op)
+{
+	struct cache_line *l = op->change ? line_find(n, key_of(n, op)) : NULL;
+
+	if (l != NULL && l->throttled) {
+		l->throttled = false;
+		op->is_bulk = true;
+	}
+	if (op->is_bulk && throttle_is_closed(n)) {
+		op->state = CACHE_OP_THROTTLED;
+	} else {
+		cache_op_wait_on(n, op, key_of(n, op));
+	}
+}
+
 /* Wait for the file or name in `op`. `key`: of the line that decides if there is no such value. */
 static struct core_cache_op *want(
 	struct node *n, struct core_cache_op *op, uint64_t key, bool change)
@@ -153,7 +171,7 @@ static struct core_cache_op *want(
 	} else if (!may_have_line(n, key_of(n, op), change)) {
 		cache_op_finish(n, op, ST_FORBIDDEN, 0);
 	} else {
-		cache_op_wait_on(n, op, key_of(n, op));
+		begin_wait(n, op);
 	}
 	return op;
 }
@@ -199,6 +217,12 @@ struct core_cache_op *core_cache_want_file(
 void core_cache_without_bytes(struct core_cache_op *op)
 {
 	op->no_bytes = true;
+}
+
+void core_cache_will_write(struct core_cache_op *op, uint64_t size)
+{
+	op->is_bulk =
+		op->is_bulk || store_takes_value(op->node, cache_op_value(op->node, op), size);
 }
 
 static bool can_use(const struct node *n, const struct core_cache_op *op)
@@ -308,9 +332,9 @@ static void answer_ready(struct node *n, struct core_cache_op *op)
 {
 	bool gone = op->file != 0 && cache_op_value(n, op) == NULL;
 
-	if (!still_ready(n, op)) {
+	if (!still_ready(n, op) || (op->is_bulk && throttle_is_closed(n))) {
 		cache_op_detach(n, op);
-		cache_op_wait_on(n, op, key_of(n, op));
+		begin_wait(n, op);
 		return;
 	}
 	n->caches->answering = op->line;
@@ -508,6 +532,10 @@ void ops_tick(struct node *n)
 			   !may_have_line(n, op->line->key, op->change)) {
 			cache_op_finish(
 				n, op, ST_FORBIDDEN, 0); /* the rules or the names have changed */
+		} else if (op->state == CACHE_OP_THROTTLED ||
+			   (op->state == CACHE_OP_WAITS && op->is_bulk && throttle_is_closed(n))) {
+			cache_op_detach(n, op);
+			begin_wait(n, op);
 		} else if (op->state == CACHE_OP_WAITS) {
 			line_queue(n, op->line); /* asks again */
 		}
@@ -523,6 +551,9 @@ static enum wait_kind wait_of(const struct node *n, const struct core_cache_op *
 {
 	if (op->submitted || !node_lives(n)) {
 		return WAIT_LOG;
+	}
+	if (op->state == CACHE_OP_THROTTLED && n->caches->throttle.given_up.number != 0) {
+		return WAIT_STORE;
 	}
 	if (op->state != CACHE_OP_WAITS || (op->change && images_are_overdue(n))) {
 		return caches_write_back_wait(n);

@@ -4,6 +4,7 @@
  *   want:   WAITS --line--> READY --answered--> gone
  *             ^                |
  *             +-- line lost ---+
+ *           THROTTLED --the store has caught up--> WAITS
  *   sync:   SYNCS --written, or lost--> DONE --answered--> gone
  *   follow: FOLLOWS --all written, or lost--> DONE --answered--> gone
  *   watch:  WATCHES --line changed, or left--> DONE --answered--> gone

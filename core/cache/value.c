@@ -347,6 +347,17 @@ static bool meets_full_store(const struct node *n, const struct value *v,
 	       store_route(&facts) == TO_BE_REFUSED;
 }
 
+/* Does the change bring bytes for the store? Emptying a large value counts too, so that the value
+ * keeps its bytes until a write can succeed. `size`: before the change. */
+static bool is_bulk(const struct node *n, const struct value *v,
+	const struct core_cache_change *change, uint64_t size)
+{
+	const bool has_bytes = change->data != NULL || change->len > 0;
+
+	return (has_bytes && store_takes_value(n, v, size_after(size, change))) ||
+	       (change->hold && store_takes_value(n, v, size));
+}
+
 static void change_bytes(struct cache_image *im, const struct core_cache_change *change)
 {
 	uint64_t offset;
@@ -442,6 +453,12 @@ enum status core_cache_change(struct core *c, uint64_t file, const struct core_c
 	}
 	l = line_find(n, cache_key_of(v));
 	if (l == NULL || !line_writes(n, l) || n->stopping) {
+		if (!change->undoes && throttle_is_closed(n) &&
+			is_bulk(n, v, change, core_data_size(v->data))) {
+			l = line_get(n, cache_key_of(v));
+			l->throttled = true;
+			line_queue(n, l); /* frees the line if nobody waits for it */
+		}
 		return ST_WAITING;
 	}
 	if (change->maker == NULL) {
@@ -450,8 +467,12 @@ enum status core_cache_change(struct core *c, uint64_t file, const struct core_c
 	im = image_find(n, file);
 	value_describe(v, l, im, &is);
 	/* A new value may be opened. Others keep their bytes until a write can succeed. */
-	if (images_are_overdue(n) && !change->undoes && (!change->hold || is.size > 0)) {
-		return ST_WAITING;
+	if (!change->undoes && (!change->hold || is.size > 0)) {
+		l->throttled = l != n->caches->answering && throttle_is_closed(n) &&
+			       is_bulk(n, v, change, is.size);
+		if (l->throttled || images_are_overdue(n)) {
+			return ST_WAITING;
+		}
 	}
 	if (change->hold && l->recall != RECALL_NOT && l != n->caches->answering &&
 		(im == NULL || im->held_until_ms == 0)) {
@@ -488,6 +509,9 @@ enum status core_cache_change(struct core *c, uint64_t file, const struct core_c
 	}
 	n->caches->grown += size - MIN(MAX(is.size, core_data_size(v->data)), size);
 	apply_change(n, v, im, change, is.size);
+	if (store_takes_value(n, v, size)) {
+		throttle_count(n, im, change->data != NULL ? size : change->len);
+	}
 	if (change->maker != NULL || is.attr.maker.session != 0) {
 		makers_changed(n, im, change->maker, replaces_bytes(change));
 	}

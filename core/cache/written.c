@@ -129,6 +129,7 @@ static enum status send_image(struct node *n, struct cache_image *im, uint64_t c
 		}
 		image_write(n, im);
 	}
+	im->bulk.is_followed = true;
 	return covers(im, &im->flight, im->flight_change, change) && image_flight_is_sure(n, im)
 		       ? ST_OK
 		       : ST_WAITING;

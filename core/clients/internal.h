@@ -100,6 +100,7 @@ struct store_view {
 	bool stores;
 	bool lacks_store;
 	enum store_state state;
+	bool lags;
 };
 
 struct clients {

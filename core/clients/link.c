@@ -52,6 +52,7 @@ void link_send_view(struct node *n, const struct client_link *l, bool reconnecte
 	w.stores = n->clients->store.stores;
 	w.lacks_store = n->clients->store.lacks_store;
 	w.store_state = n->clients->store.state;
+	w.store_lags = n->clients->store.lags;
 	w.store_inline = n->o.store_inline;
 	w.store_small_value = n->o.store_small_value;
 	if (l->limited_by != 0) {
@@ -344,8 +345,9 @@ static bool update_store_view(struct node *n)
 	v->stores = uploads_are_taken(n);
 	v->lacks_store = !store_exists(n) && settings_others_have_store(n);
 	v->state = store_state(n);
+	v->lags = store_lags(n);
 	return v->stores != old.stores || v->lacks_store != old.lacks_store ||
-	       v->state != old.state;
+	       v->state != old.state || v->lags != old.lags;
 }
 
 /* Clients do not hear of each term of an election: so many frames would make the next one fail. */

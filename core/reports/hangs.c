@@ -71,6 +71,8 @@ static bool has_known_cause(const struct node *n, enum wait_kind kind)
 	}
 	switch (kind) {
 	case WAIT_STORE:
+		return conditions_any_member_has(n, PROBLEM_STORE_FAULT) ||
+		       conditions_any_member_has(n, PROBLEM_STORE_REPLICA_SLOW);
 	case WAIT_WRITE_BACK:
 		return conditions_any_member_has(n, PROBLEM_STORE_FAULT);
 	case WAIT_VALUE:

@@ -187,7 +187,8 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"aof_last_bgrewrite_status:ok, run `CONFIG REWRITE`. Do not restart Redis with "
 		"these "
 		"settings before that: it would start empty",
-		.cause = "Redis does not sync what it acknowledges",
+		.cause = "Redis, or a replica that may take over, does not sync what it "
+			 "acknowledges",
 		.see = "reference/redis.md#the-server"},
 	[PROBLEM_STORE_UNREPLICATED] = {"store_unreplicated", "store", "node", PROBLEM_WARNING,
 		SEEN_BY_MACHINE, "CoordfsStoreUnreplicated", "30s",
@@ -200,6 +201,30 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"`coordctl restart` there",
 		.cause = "a replica of Redis that may take over does not confirm",
 		.see = "reference/redis.md#failover"},
+	[PROBLEM_STORE_REPLICA_BEHIND] = {"store_replica_behind", "store", "node", PROBLEM_WARNING,
+		SEEN_BY_MACHINE, "CoordfsStoreReplicaBehind", "30s",
+		"a replica of Redis that may take over lacks acknowledged bytes",
+		"let the replica catch up, or shut it down. Until then, keep it from taking over: "
+		"run `CONFIG SET replica-priority 0` on it, or in a Redis Cluster `CONFIG SET "
+		"cluster-replica-no-failover yes`, and then `CONFIG REWRITE`. Do not promote it by "
+		"hand",
+		.cause = "writes have gone on without a replica of Redis, and a failover to it "
+			 "would lose them",
+		.see = "reference/redis.md#a-replica-that-is-behind"},
+	[PROBLEM_STORE_REPLICA_EVICTS] = {"store_replica_evicts", "store", "node", PROBLEM_WARNING,
+		SEEN_BY_MACHINE, "CoordfsStoreReplicaEvicts", "0s",
+		"a replica of Redis could not be used after a failover, because it may evict data",
+		"run `CONFIG SET maxmemory-policy noeviction` on the replica, and then `CONFIG "
+		"REWRITE`",
+		.cause = "a replica of Redis that may take over has a `maxmemory-policy` that "
+			 "evicts any key",
+		.see = "reference/redis.md#the-server"},
+	[PROBLEM_STORE_REPLICA_SLOW] = {"store_replica_slow", "store", "node", PROBLEM_WARNING,
+		SEEN_BY_MACHINE, "CoordfsStoreReplicaSlow", "5m",
+		"large messages and values wait for a slow replica of Redis",
+		"check the network and the disk of the replica, and what else writes to that Redis",
+		.cause = "a write has waited 3 seconds for a replica of Redis that makes progress",
+		.see = "reference/redis.md#a-slow-replica"},
 	[PROBLEM_STORE_BYPASSED] = {"store_bypassed", "store", "node", PROBLEM_WARNING,
 		SEEN_BY_MACHINE, "CoordfsStoreBypassed", "5m",
 		"bytes that belong in Redis take room on the nodes",

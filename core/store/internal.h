@@ -45,6 +45,7 @@ struct late_drop {
 struct uploader {
 	bool server_stores; /* as the last ServerView has said, and the next one, too */
 	enum store_state server_state;
+	bool server_lags;
 	struct upload *open;   /* uthash, by number; owned: those without an answer */
 	struct upload *unsent; /* borrowed: the first of them that was not sent */
 	size_t sent_bytes;

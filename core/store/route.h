@@ -19,7 +19,7 @@ enum store_bytes_kind {
 struct store_facts {
 	enum store_bytes_kind kind;
 	bool bulk;   /* there is a store, and the bytes belong there: see store_takes() */
-	bool urgent; /* the node stops, or other nodes can do nothing until the log has the bytes */
+	bool urgent; /* the node stops, or others can do nothing until the log has the bytes */
 	enum store_state state;
 	enum status failure; /* of the put of these bytes; ST_OK: none so far */
 };

@@ -31,6 +31,15 @@ enum store_state store_state(const struct node *n)
 	return n->env->store_state != NULL ? n->env->store_state(n->env->ctx) : STORE_READY;
 }
 
+bool store_lags(const struct node *n)
+{
+	const bool lags = n->o.client
+				  ? n->store->uploader.server_lags
+				  : n->env->store_lags != NULL && n->env->store_lags(n->env->ctx);
+
+	return lags && !n->stopping && store_state(n) == STORE_READY;
+}
+
 void store_hear_unreplicated(struct node *n, bool reported)
 {
 	n->store->unreplicated = reported;

@@ -53,6 +53,8 @@ void store_init(struct node *n);
 /* Can this node put bytes into a store? A client does so through its server. */
 bool store_exists(const struct node *n);
 enum store_state store_state(const struct node *n);
+/* Do new bytes go to a store whose replica has been slow lately? */
+bool store_lags(const struct node *n);
 /* Does a value of `size` bytes belong into the store? Records of periodic jobs never do: they
  * decide whether a job runs. `v` may be NULL. */
 bool store_takes_value(const struct node *n, const struct value *v, uint64_t size);

@@ -132,6 +132,7 @@ void upload_take_view(struct node *n, const Wire__ServerView *w)
 	/* In a state that only a newer release knows, the bytes go into the log. */
 	n->store->uploader.server_state =
 		(enum store_state)MIN(w->store_state, (uint32_t)STORE_UNREPLICATED);
+	n->store->uploader.server_lags = w->store_lags;
 	n->o.store_inline = w->store_inline;
 	n->o.store_small_value = w->store_small_value;
 }

@@ -531,10 +531,11 @@ const struct log_row log_rows[] = {
 	{"store.replica_dead", "warning",
 		"a replica of Redis has failed for 15 seconds while another one confirms, so "
 		"writes go on without it. If it took over, they would be lost",
-		"bring the replica back. Do not promote it before it has caught up",
-		.see = "reference/redis.md#failover"},
+		.remedy_of = "store_replica_behind",
+		.see = "reference/redis.md#a-replica-that-is-behind"},
 	{"store.unknown", "warning",
-		"Redis does not tell its settings, so coordd cannot check that it syncs what it "
+		"Redis does not tell its settings, or a replica cannot be asked for them, so "
+		"coordd cannot check that it syncs what it "
 		"acknowledges",
 		.remedy_of = "store_unsafe", .see = "reference/redis.md#the-server"},
 	{"store.unreached", "warning",

@@ -15,15 +15,16 @@
 #include "ctl/http/url_credentials.h"
 #include "ctl/ctl.h"
 #include "ctl/cluster/progress.h"
+#include "ctl/cluster/redis_servers.h"
 #include "ctl/cron/title.h"
 #include "ctl/table.h"
 
 /* --- status ---------------------------------------------------------------------------- */
 
 static const char *const reports[] = {
-	"raft", "nodes", "locks", "queues", "cache", "version", "problems"};
+	"raft", "nodes", "locks", "queues", "cache", "version", "problems", "store"};
 static const char *const paths[] = {"/raft/status", "/nodes", "/lock/status", "/queue/status",
-	"/cache/status", "/version", "/problems"};
+	"/cache/status", "/version", "/problems", "/store/status"};
 
 enum report {
 	RAFT,
@@ -33,6 +34,7 @@ enum report {
 	CACHE,
 	VERSION,
 	PROBLEMS,
+	STORE, /* releases up to 0.7.0 lack it */
 	REPORTS
 };
 
@@ -307,6 +309,7 @@ static void print_status(const struct answer *a)
 	const double clients = ctl_number(a[NODES].json, "clients");
 
 	print_problems(a[PROBLEMS].json, count_voters(a[NODES].json) == 2);
+	redis_servers_print(a[STORE].json, a[PROBLEMS].json);
 	warn_of_one_voter(a[NODES].json);
 	print_nodes(a[NODES].json, raft);
 	print_tolerance(a[NODES].json);
@@ -329,9 +332,9 @@ static void print_status(const struct answer *a)
 	(void)printf("coordfs %s\n", ctl_text(a[VERSION].json, "version"));
 }
 
-static void print_reports(const struct answer *a)
+static void print_reports(const struct answer *a, size_t n)
 {
-	for (size_t i = 0; i < REPORTS; i++) {
+	for (size_t i = 0; i < n; i++) {
 		(void)printf("%s\"%s\":%.*s", i == 0 ? "{" : ",", reports[i],
 			(int)strcspn(a[i].text, "\n"), a[i].text);
 	}
@@ -344,9 +347,10 @@ int ctl_status(const struct ctl *ctl)
 {
 	CLEANUP(client_freep) struct client *c = client_new(ctl->socket);
 	struct answer a[REPORTS];
+	size_t n;
 	bool well;
 
-	for (size_t i = 0; i < REPORTS; i++) {
+	for (size_t i = 0; i < STORE; i++) {
 		a[i] = client_must(c, paths[i], NULL);
 	}
 	while (ctl_is(a[PROBLEMS].json, "pending")) { /* on a client, for a second at most */
@@ -354,9 +358,11 @@ int ctl_status(const struct ctl *ctl)
 		(void)poll(NULL, 0, PENDING_PAUSE_MS);
 		a[PROBLEMS] = client_must(c, paths[PROBLEMS], NULL);
 	}
-	one_node_align(c, paths, a, REPORTS);
+	a[STORE] = CALL(c, paths[STORE], .deadline_ms = call_in(REPORT_MAX_MS));
+	n = a[STORE].status == 200 ? REPORTS : STORE;
+	one_node_align(c, paths, a, n);
 	if (ctl->json) {
-		print_reports(a);
+		print_reports(a, n);
 	} else {
 		add_reasons(c, a[PROBLEMS].json);
 		print_status(a);

@@ -30,7 +30,8 @@
 #define URL_SILENCES_MAX 2u
 
 static const char *const reports[] = {"/version", "/problems", "/raft/status", "/nodes", "/ring",
-	"/sessions", "/clients", "/lock/status", "/queue/status", "/cache/status", "/past"};
+	"/sessions", "/clients", "/lock/status", "/queue/status", "/cache/status", "/store/status",
+	"/past"};
 
 /* --- the node --------------------------------------------------------------------------------- */
 

@@ -274,36 +274,45 @@ static void report_fallback(struct server *s)
 	}
 }
 
+static void report_store(struct core *c, struct redis *redis)
+{
+	CLEANUP(redis_servers_fini) struct redis_servers servers = redis_overview(redis);
+	const struct redis_problems problems = redis_servers_problems(&servers);
+
+	for (const struct redis_problem *p = problems.at; p < problems.at + REDIS_PROBLEMS; p++) {
+		const bool is_event = p->what == PROBLEM_STORE_MISSING; /* it ends by itself */
+
+		if (p->detail[0] != '\0') {
+			(is_event ? core_problem_occurred : core_problem_set)(
+				c, p->what, p->detail);
+		} else if (!is_event) {
+			core_problem_clear(c, p->what);
+		}
+	}
+	redis_forget_failovers(redis);
+	core_certificate_expires(c, CORE_CERTIFICATE_STORE, redis_certificate_end(redis));
+}
+
+char *server_store_report(const struct server *s)
+{
+	CLEANUP(redis_servers_fini) struct redis_servers servers = {0};
+
+	if (s->redis != NULL && !s->closing) {
+		servers = redis_overview(s->redis);
+	}
+	return redis_servers_report(&servers);
+}
+
 /* Report the problems of which only daemon/ knows. */
 static void check_machine(struct server *s)
 {
 	struct core *c = node_core(s->node);
-	const char *unsafe = s->redis != NULL ? redis_unsafe_server(s->redis) : NULL;
-	const char *stale = s->redis != NULL ? redis_take_stale_master(s->redis) : NULL;
-	char *alone = s->redis != NULL ? redis_describe_unreplicated(s->redis) : NULL;
 
 	s->checked_ms = uv_now(s->loop);
 	heap_tick(&s->heap, s->checked_ms);
 	node_memory(s->node, s->heap.used_bytes, s->heap.resident_bytes);
 	if (s->redis != NULL) {
-		core_certificate_expires(
-			c, CORE_CERTIFICATE_STORE, redis_certificate_end(s->redis));
-	}
-	if (alone != NULL) {
-		core_problem_set(c, PROBLEM_STORE_UNREPLICATED, alone);
-		free(alone);
-	} else {
-		core_problem_clear(c, PROBLEM_STORE_UNREPLICATED);
-	}
-	if (stale != NULL) {
-		core_problem_occurred(c, PROBLEM_STORE_MISSING,
-			FORMAT(RAFT_ADDR_MAX + 64,
-				"%s has become the master without the last writes", stale));
-	}
-	if (unsafe != NULL) {
-		core_problem_set(c, PROBLEM_STORE_UNSAFE, unsafe);
-	} else {
-		core_problem_clear(c, PROBLEM_STORE_UNSAFE);
+		report_store(c, s->redis);
 	}
 	if (s->snapshots != NULL) {
 		report_faults(c, snapshots_take_faults(s->snapshots));

@@ -74,6 +74,8 @@ void server_run(struct server *s);
 /* The node's certificate, also for the HTTP API. Borrowed until `renewed` has returned. A client
  * mount has none. */
 struct httpd_tls server_tls(const struct server *s);
+/* The servers of Redis as this node sees them, as JSON. The caller frees it. */
+char *server_store_report(const struct server *s);
 struct node *server_node(struct server *s);
 /* Call before delivering an input from outside: updates the node's time, and returns the node. */
 struct node *server_input(struct server *s);

@@ -188,6 +188,13 @@ static enum store_state env_store_state(void *ctx)
 	return s->closing ? STORE_AWAY : redis_state(s->redis);
 }
 
+static bool env_store_lags(void *ctx)
+{
+	const struct server *s = ctx;
+
+	return !s->closing && redis_lags(s->redis);
+}
+
 static void env_store_list(void *ctx, uint64_t cluster, bool first)
 {
 	redis_list(((struct server *)ctx)->redis, cluster, first);
@@ -247,5 +254,6 @@ void server_make_env(struct server *s)
 		s->env.store_list = env_store_list;
 		s->env.store_fault = env_store_fault;
 		s->env.store_state = env_store_state;
+		s->env.store_lags = env_store_lags;
 	}
 }

@@ -288,6 +288,9 @@ struct core_cache_op *core_cache_want_file(
 /* Call this right after one of the two above if the caller does not need the present bytes: it
  * wants only the attributes, or will replace all bytes. */
 void core_cache_without_bytes(struct core_cache_op *op);
+/* The caller of this wait will give the value `size` bytes, which may have to wait for the store.
+ */
+void core_cache_will_write(struct core_cache_op *op, uint64_t size);
 
 /*
  * Wait until the value of that name may have changed since core_cache_find() answered, in the same

@@ -37,7 +37,7 @@ ON_CLIENTS="flock_basic queue_basic queue_results cache_durability"
 # Never under the sanitizers: they depend on the time that things take, or they install, measure, or start coordfs as users do or
 # very often.
 UNSANITIZED="api_crowd cache_coherence cache_pages cache_writeback delegation leader_kill many_waiters partition queue_failover queue_readers
-	queue_workers queue_idioms programs_languages discovery poor_network bad_server_near bad_server_far help_examples week whole_week
+	queue_workers queue_idioms programs_languages discovery poor_network store_lag bad_server_near bad_server_far help_examples week whole_week
 	archive benchmarks clean_container containers debian_kernel default_container helm_chart inotify_kills kill_steps link_time manual mount_cluster no_mount newest_libfuse package publish readme_tour resumed_release runner site store_bulk supervisor_limits upgrade upgrade_leased"
 
 # Those of "quick", which use no program beyond the packages of the build.

@@ -196,12 +196,22 @@ static void env_put(
 	free(r);
 }
 
-/* Nodes know of an outage in each other second, so that they also wait for the store. */
+/* To the nodes, every third outage looks like a slow replica. */
+static bool env_lags(void *ctx)
+{
+	const struct sim *s = ((struct sim_node *)ctx)->sim;
+
+	return s->store->away_until_us % 3 == 1 &&
+	       s->now_us < s->store->away_until_us + 2000 * SIM_MS;
+}
+
+/* Nodes know of other outages in each other second, so that they also wait for the store. */
 static enum store_state env_state(void *ctx)
 {
 	const struct sim *s = ((struct sim_node *)ctx)->sim;
 
-	if (s->now_us < s->store->away_until_us && s->now_us / (1000 * SIM_MS) % 2 == 0) {
+	if (s->now_us < s->store->away_until_us && s->now_us / (1000 * SIM_MS) % 2 == 0 &&
+		!env_lags(ctx)) {
 		return STORE_AWAY;
 	}
 	return s->chaos && s->now_us < s->store->state_until_us ? s->store->state : STORE_READY;
@@ -350,6 +360,7 @@ void store_env(struct sim_node *n)
 	n->env.store_drop = env_drop;
 	n->env.store_list = env_list;
 	n->env.store_state = env_state;
+	n->env.store_lags = env_lags;
 	n->options.store_inline = 0;
 	n->options.store_small_value = 0;
 	n->options.store_sweep_ms = SWEEP_MS;

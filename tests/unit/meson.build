@@ -183,6 +183,7 @@ unit_tests = [
   ['io/pushed', 'all'],
   ['io/redis', 'io'],
   ['io/redis_replicas', 'io'],
+  ['io/redis_servers', 'io'],
   ['io/redis_text', 'io'],
   ['io/restore_index', 'io'],
   ['io/snapshots', 'io', snapshots_wrap],

@@ -10,6 +10,9 @@
 #include "daemon/net/redis/link.h"
 #include "daemon/net/redis/text.h"
 
+/* Trouble that lasts so long is reported. Arbitrary: a failover takes some seconds. */
+#define REDIS_DOWN_MS 3000
+
 enum redis_op_state {
 	REDIS_OP_WAITS, /* for its server, or until after_ms */
 	REDIS_OP_SENT,
@@ -30,6 +33,7 @@ struct redis_op {
 	uint64_t after_ms;  /* WAITS: do not send before */
 	uint64_t copy;      /* COPIES: position in the order of puts */
 	uint64_t offset;    /* COPIES: a replica with this offset has it; 0: not known yet */
+	uint64_t copy_ms;   /* COPIES: since when */
 	uint64_t missed_ms; /* of a get: when the server did not have the part; 0: not yet */
 	unsigned hops;      /* how many redirections were followed */
 	char *command;      /* owned: redisFreeCommand() */
@@ -43,7 +47,7 @@ struct redis_op {
 /* The known servers, and which of them has which keys. */
 struct redis_map {
 	struct redis_link *links; /* utlist; owned */
-	size_t n_links;           /* with Sentinels, absent replicas, and those being closed */
+	size_t n_links;           /* with Sentinels, replicas, and those being closed */
 	bool cluster;
 	bool known;                  /* of a cluster: the slot map was received */
 	struct redis_link **by_slot; /* owned: REDIS_SLOTS entries; NULL: no known server */
@@ -62,8 +66,9 @@ struct redis {
 	struct redis_trust *trust; /* owned; NULL: no TLS */
 	struct redis_map map;
 	struct redis_sentinel *sentinels; /* utlist; owned */
-	struct redis_link *absent;        /* utlist; owned: to replicas that fail */
-	struct redis_link_events absent_events;
+	struct redis_link *replica_links; /* utlist; owned */
+	struct redis_link_events replica_events;
+	struct redis_replicas orphans; /* redis_replica_links_adopt() */
 	uv_timer_t tick;
 	struct redis_op *ops[REDIS_OP_STATES_]; /* utlists, by state; owned */
 	struct redis_op *puts;                  /* uthash */
@@ -71,10 +76,11 @@ struct redis {
 	struct redis_stream *streams;           /* uthash; owned */
 	size_t n_drops;
 	uint64_t last_copy;
-	uint64_t well_ms;    /* when all masters were last seen to serve */
-	bool down;           /* store.down was traced */
-	char trouble[256];   /* the last one of any server */
-	uint64_t checked_ms; /* when all servers were last checked */
+	uint64_t lags_until_ms; /* redis_lags() */
+	uint64_t well_ms;       /* when all masters were last seen to serve */
+	bool down;              /* store.down was traced */
+	char trouble[256];      /* the last one of any server */
+	uint64_t checked_ms;    /* when all servers were last checked */
 	struct {
 		uint64_t cluster;
 		struct redis_link *link; /* borrowed: the server to list next; NULL: none */
@@ -84,13 +90,23 @@ struct redis {
 	void *closed_ctx;
 };
 
-/* --- redis/absent.c ------------------------------------------------------------------------- */
+/* --- redis/redis.c -------------------------------------------------------------------------- */
+
+/* Is this a master in use whose replicas have not confirmed for `ms`? */
+bool redis_is_alone_for(const struct redis *r, const struct redis_link *l, uint64_t ms);
+
+/* --- redis/replica_links.c ------------------------------------------------------------------ */
 
 /* Called whenever r->link_events has changed. */
-void redis_absent_renew(struct redis *r);
-void redis_absent_tick(struct redis *r);
-void redis_absent_check(struct redis *r);
-void redis_absent_close(struct redis *r);
+void redis_replica_links_renew(struct redis *r);
+void redis_replica_links_tick(struct redis *r);
+void redis_replica_links_check(struct redis *r);
+/* The master has no slots any more: one of its replicas that are behind may have taken over. */
+void redis_replica_links_adopt(struct redis *r, struct redis_link *former_master);
+void redis_replica_links_close(struct redis *r);
+/* The link to the address of the replica, if it is up; otherwise NULL. */
+const struct redis_link *redis_replica_link(
+	const struct redis *r, const struct redis_replica *replica);
 
 /* --- redis/map.c ---------------------------------------------------------------------------- */
 
@@ -109,6 +125,8 @@ struct redis_link *redis_map_next(const struct redis *r, const struct redis_link
 void redis_map_check(struct redis *r);
 /* Is this a master that takes requests for some keys now? */
 bool redis_map_uses(const struct redis *r, const struct redis_link *l);
+/* Is this a master, or was it one when it could last be reached? */
+bool redis_map_is_master(const struct redis *r, const struct redis_link *l);
 /* Can requests for all keys be sent now? */
 bool redis_map_is_whole(struct redis *r);
 /* The Sentinels name this master, which is not the present one. */
@@ -128,6 +146,8 @@ void redis_paired_save(const struct redis *r, struct redis_link *l);
 void redis_sentinel_add(struct redis *r, const char *addr);
 void redis_sentinels_close(struct redis *r);
 void redis_sentinels_tick(struct redis *r);
+/* NULL: there are not so many. */
+const struct redis_link *redis_sentinel_link(const struct redis *r, size_t number);
 /* Have the Sentinels named the master after `since_ms`? true if there are none. Those that have
  * not are asked at once, and their answers call redis_start_waiting(). */
 bool redis_sentinels_confirm(struct redis *r, uint64_t since_ms);
@@ -136,6 +156,9 @@ void redis_start_waiting(struct redis *r);
 /* --- redis/streams.c -------------------------------------------------------------------------- */
 
 void redis_streams_note_put(struct redis *r, const struct redis_position *before);
+/* The replica has become this master: set master->stale if it has not caught up before. */
+void redis_streams_judge(struct redis_link *master, const struct redis_replica *replica);
+void redis_streams_tick(struct redis *r);
 void redis_streams_fini(struct redis *r);
 
 #endif

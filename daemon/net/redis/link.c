@@ -26,12 +26,19 @@ static void trace(
 	TRACE(&l->events->trace, level, event, "server=%s text=\"%s\"", l->addr, text);
 }
 
+static void note_trouble(struct redis_link *l, const char *text)
+{
+	(void)snprintf(l->trouble, sizeof l->trouble, "%s", text);
+	redis_make_visible(l->trouble);
+	l->events->trouble(l->events->ctx, l, text);
+}
+
 void redis_link_tell(
 	struct redis_link *l, enum trace_level level, const char *event, const char *text)
 {
 	uint64_t now_ms = uv_now(l->loop);
 
-	l->events->trouble(l->events->ctx, l, text);
+	note_trouble(l, text);
 	if (strncmp(l->said, text, sizeof l->said - 1) != 0 ||
 		now_ms >= l->said_ms + SAID_AGAIN_MS) {
 		(void)snprintf(l->said, sizeof l->said, "%s", text);
@@ -93,9 +100,10 @@ static void lose(struct redis_link *l, const char *why)
 		redis_link_tell(l, TRACE_WARN, "store.unreached", why);
 	}
 	if (was_up && why != NULL) {
-		l->events->trouble(l->events->ctx, l, why);
+		note_trouble(l, why);
 	}
 	l->step = LINK_BREAKS;
+	l->refuses = false;
 	l->pause_ms = was_up ? PAUSE_LEAST_MS : MIN(2 * l->pause_ms, PAUSE_MOST_MS);
 	l->retry_ms = uv_now(l->loop) + l->pause_ms;
 	l->plain.len = 0;
@@ -334,12 +342,14 @@ static void on_durability(void *arg, const redisReply *reply)
 			   strcmp(redis_field(reply, "no-appendfsync-on-rewrite", ""), "yes") == 0);
 }
 
-/* Where CONFIG is disabled, INFO still says whether there is an append-only file. */
+/* Where CONFIG is disabled, INFO still says whether there is an append-only file. A replica has
+ * none while it loads the data of its master. */
 static void on_persistence(void *arg, const redisReply *reply)
 {
 	struct redis_link *l = arg;
 
-	if (reply != NULL && !l->shows_settings) {
+	if (reply != NULL && !l->shows_settings &&
+		(l->wanted != REDIS_WANTS_ROLE || redis_info_field(reply, "loading")[0] != '1')) {
 		set_unsafe(l, reply->type == REDIS_REPLY_STRING &&
 				      strstr(reply->str, "aof_enabled:0") != NULL);
 	}
@@ -351,18 +361,23 @@ static void on_memory(void *arg, const redisReply *reply)
 {
 	struct redis_link *l = arg;
 
-	if (reply != NULL && redis_is_refusal(reply)) {
+	if (reply == NULL) {
+		return;
+	}
+	l->evicts = strncmp(redis_info_field(reply, "maxmemory_policy"), "allkeys-", 8) == 0;
+	if (l->wanted == REDIS_WANTS_ROLE) {
+		return;
+	}
+	if (redis_is_refusal(reply)) {
 		redis_link_tell(l, TRACE_ERROR, "store.refused",
 			FORMAT(256, "INFO must show its maxmemory-policy, but fails: %s",
 				reply->str));
 		lose(l, NULL);
-	} else if (reply != NULL && reply->type == REDIS_REPLY_STRING &&
-		   strstr(reply->str, "maxmemory_policy:allkeys-") != NULL) {
+	} else if (l->evicts) {
 		redis_link_tell(l, TRACE_ERROR, "store.refused",
 			"its maxmemory-policy may evict stored data: set noeviction");
 		lose(l, NULL);
-	} else if (reply != NULL && reply->type == REDIS_REPLY_STRING &&
-		   redis_has_room(reply, l->lacks_bytes)) {
+	} else if (reply->type == REDIS_REPLY_STRING && redis_has_room(reply, l->lacks_bytes)) {
 		l->lacks_bytes = 0;
 	}
 }
@@ -382,16 +397,40 @@ static void on_server(void *arg, const redisReply *reply)
 
 static struct redis_stream_id stream_in(const redisReply *info, const char *field)
 {
+	const char *text = redis_info_field(info, field);
 	struct redis_stream_id id = {0};
 
-	(void)snprintf(id.text, sizeof id.text, "%.40s", redis_info_field(info, field));
+	(void)snprintf(id.text, sizeof id.text, "%.*s", (int)strcspn(text, " \r\n"), text);
 	return id;
+}
+
+static void take_info_of_replica(struct redis_link *l, const redisReply *info)
+{
+	const bool is_connected =
+		strncmp(redis_info_field(info, "master_link_status"), "up", 2) == 0;
+
+	l->no_priority = redis_info_field(info, "slave_priority")[0] == '0';
+	l->followed = is_connected ? stream_in(info, "master_replid") : (struct redis_stream_id){0};
+	l->read_offset = strtoull(redis_info_field(info, "slave_read_repl_offset"), NULL, 10);
+}
+
+static void on_no_failover(void *arg, const redisReply *reply)
+{
+	struct redis_link *l = arg;
+
+	if (reply != NULL) {
+		l->no_failover =
+			strcmp(redis_field(reply, "cluster-replica-no-failover", ""), "yes") == 0;
+	}
 }
 
 static void on_replication(void *arg, const redisReply *reply)
 {
 	struct redis_link *l = arg;
 
+	if (reply != NULL) {
+		take_info_of_replica(l, reply);
+	}
 	if (reply == NULL || strncmp(redis_info_field(reply, "role"), "master", 6) != 0) {
 		l->stream = l->promoted_at.stream = (struct redis_stream_id){0};
 		return;
@@ -479,6 +518,7 @@ void redis_link_take_role(void *arg, const redisReply *reply)
 	}
 	if (l->step == LINK_GREETS) {
 		l->step = LINK_UP;
+		l->trouble[0] = '\0';
 		l->pause_ms = PAUSE_LEAST_MS;
 		trace(l, TRACE_INFO, "store.up",
 			l->wanted == REDIS_WANTS_SENTINEL ? "a Sentinel"
@@ -498,6 +538,10 @@ void redis_link_check(struct redis_link *l)
 	redis_link_ask_memory(l);
 	if (l->step == LINK_GREETS || l->shows_settings) {
 		redis_link_askf(l, on_durability, l, "CONFIG GET *append*");
+		if (l->wanted == REDIS_WANTS_ROLE) {
+			redis_link_askf(
+				l, on_no_failover, l, "CONFIG GET cluster-replica-no-failover");
+		}
 	}
 	if (!l->shows_settings) {
 		redis_link_askf(l, on_persistence, l, "INFO persistence");
@@ -520,7 +564,7 @@ static void greet(struct redis_link *l)
 	if (l->wanted != REDIS_WANTS_SENTINEL) {
 		redis_link_askf(l, on_server, l, "INFO server");
 	}
-	if (l->wanted == REDIS_WANTS_SENTINEL || l->wanted == REDIS_WANTS_ROLE) {
+	if (l->wanted == REDIS_WANTS_SENTINEL) {
 		redis_link_ask_role(l);
 		return;
 	}
@@ -541,6 +585,7 @@ static void on_connected(uv_connect_t *connect, int status)
 	}
 	if (status < 0) {
 		lose(l, uv_strerror(status));
+		l->refuses = status == UV_ECONNREFUSED;
 		return;
 	}
 	(void)uv_tcp_nodelay(&l->tcp, 1); /* works without, only slower */

@@ -68,16 +68,6 @@ enum link_step {
 	LINK_BREAKS, /* handles are being closed */
 };
 
-struct redis_stream_id {
-	char text[41]; /* padded with zeros; "": unknown */
-};
-
-/* A place in the stream of writes that a master sends to its replicas. */
-struct redis_position {
-	struct redis_stream_id stream;
-	uint64_t offset;
-};
-
 struct redis_question {
 	redis_reply_fn *fn;
 	void *arg;
@@ -96,13 +86,22 @@ struct redis_link {
 	bool replica;        /* its ROLE is not master: it takes no writes */
 	bool shows_settings; /* it has answered CONFIG GET, so it is asked again */
 	bool unsafe;         /* by these settings, a crash loses acknowledged data */
+	bool refuses;        /* the last attempt has found that nothing listens there */
+	char trouble[REDIS_TROUBLE_BYTES]; /* why it is not up; "": the first attempt goes on */
 	char run_id[REDIS_RUN_ID_BYTES];
+	/* Only with REDIS_WANTS_ROLE: */
+	bool evicts;                     /* by its maxmemory-policy */
+	bool no_priority;                /* Sentinels do not promote it */
+	bool no_failover;                /* it does not stand for election in a Redis Cluster */
+	struct redis_stream_id followed; /* while it is connected to a master */
+	uint64_t read_offset;            /* includes a command that is still arriving */
 	/* The server has had a replica. That one may take over at any time, so a put must reach the
 	 * replicas before it is acknowledged. */
 	bool paired;
 	struct redis_replicas replicas;
 	struct redis_stream_id stream;     /* that it writes as a master */
 	struct redis_position promoted_at; /* how far it has followed its former master */
+	bool stale;           /* it has taken over without acknowledged puts (streams.c) */
 	uint64_t alone_ms;    /* uv_now(): since when its replicas cannot confirm; 0: they can */
 	uint64_t lacks_bytes; /* it is full until it has so much room; 0: it is not full */
 	/* uv_now(), for each kind of request: the server has refused the last one, and gets the
@@ -153,7 +152,7 @@ void redis_link_ask_role(struct redis_link *l);
 /* Take a reply to ROLE, or NULL, for the link `arg`. The link may break. */
 void redis_link_take_role(void *arg, const redisReply *reply);
 void redis_link_ask_memory(struct redis_link *l);
-/* Ask for the role and the eviction policy, which can change at any time. The link breaks before
+/* Ask for the role and the settings, which can change at any time. The link breaks before
  * any later reply if the server is not fit for use. */
 void redis_link_check(struct redis_link *l);
 /* Resolve the name and connect again. `why` is traced. */

@@ -127,7 +127,11 @@ static void close_unnamed(struct redis *r)
 	struct redis_link *l, *next;
 
 	DL_FOREACH_SAFE (r->map.links, l, next) {
-		if (l->seed || has_slots(r, l)) {
+		if (has_slots(r, l)) {
+			continue;
+		}
+		redis_replica_links_adopt(r, l);
+		if (l->seed) {
 			continue;
 		}
 		if (r->list.link == l) {
@@ -284,6 +288,14 @@ bool redis_map_uses(const struct redis *r, const struct redis_link *l)
 		}
 	}
 	return false;
+}
+
+bool redis_map_is_master(const struct redis *r, const struct redis_link *l)
+{
+	if (!r->map.cluster) {
+		return true;
+	}
+	return l->step == LINK_UP ? !l->replica : has_slots(r, l);
 }
 
 bool redis_map_is_whole(struct redis *r)

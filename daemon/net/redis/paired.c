@@ -3,8 +3,10 @@
  *
  * A master whose replica has taken over looks like one that never had it. DIR/redis-replicated has
  * a line "MASTER" for each, and a line "MASTER REPLICA LISTED_BY" for each of its replicas. The
- * operator removes the file to accept the copies that are left.
+ * words "dead", "answered" and "behind OFFSET STREAM" may follow; 0.7.0 ignores them. The operator
+ * removes the file to accept the copies that are left.
  */
+#include <inttypes.h>
 #include <limits.h>
 #include <utlist.h>
 
@@ -14,6 +16,9 @@
 #include "daemon/net/redis/internal.h"
 
 #define NAME "redis-replicated"
+#define DEAD " dead"
+#define ANSWERED " answered"
+#define BEHIND " behind "
 
 static void add_line(struct wire_buf *text, const char *line)
 {
@@ -22,15 +27,33 @@ static void add_line(struct wire_buf *text, const char *line)
 }
 
 /* ROLE tells the rest. */
-static void add_replica(struct redis_replicas *set, const char *text)
+static void add_replica(const struct redis *redis, struct redis_replicas *set, const char *text)
 {
 	const size_t len = strcspn(text, " ");
+	const char *rest = text + len + (text[len] == ' ');
+	const char *behind = strstr(rest, BEHIND);
 	struct redis_replica *r =
 		redis_replicas_add(set, FORMAT(RAFT_ADDR_MAX, "%.*s", (int)len, text));
 
-	if (text[len] == ' ') {
-		(void)snprintf(r->listed_by, sizeof r->listed_by, "%s", text + len + 1);
+	(void)snprintf(r->listed_by, sizeof r->listed_by, "%.*s", (int)strcspn(rest, " "), rest);
+	r->seen_ms = uv_now(redis->loop);
+	r->dead = strstr(rest, DEAD) != NULL;
+	r->has_answered = strstr(rest, ANSWERED) != NULL;
+	r->behind = behind != NULL;
+	if (r->behind) { /* the stream may be unknown */
+		(void)sscanf(behind, BEHIND "%" SCNu64 " %40s", &r->missed.offset,
+			r->missed.stream.text);
 	}
+}
+
+static void add_line_of(struct wire_buf *text, const char *master, const struct redis_replica *r)
+{
+	const char *behind =
+		FORMAT(128, BEHIND "%" PRIu64 " %s", r->missed.offset, r->missed.stream.text);
+
+	add_line(text, FORMAT(2 * RAFT_ADDR_MAX + 256, "%s %s %s%s%s%s", master, r->addr,
+			       r->listed_by, r->dead ? DEAD : "", r->has_answered ? ANSWERED : "",
+			       r->behind ? behind : ""));
 }
 
 /* Append the lines of other masters to `others`, and add the replicas of `addr` to `set`. Does the
@@ -54,7 +77,7 @@ static bool read_file(const struct redis *r, const char *addr, struct wire_buf *
 		} else if (strncmp(line, addr, len) != 0 || line[len] != ' ') {
 			add_line(others, line);
 		} else if (set != NULL) {
-			add_replica(set, line + len + 1);
+			add_replica(r, set, line + len + 1);
 		}
 	}
 	return found;
@@ -81,8 +104,7 @@ void redis_paired_save(const struct redis *r, struct redis_link *l)
 	(void)read_file(r, l->addr, &text, NULL); /* its lines are replaced */
 	add_line(&text, l->addr);
 	LL_FOREACH (l->replicas.all, replica) {
-		add_line(&text, FORMAT(2 * sizeof l->addr + REDIS_RUN_ID_BYTES, "%s %s %s", l->addr,
-					replica->addr, replica->listed_by));
+		add_line_of(&text, l->addr, replica);
 	}
 	wire_buf_append(&text, "", 1);
 	l->replicas.recorded =

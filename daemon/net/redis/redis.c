@@ -13,7 +13,6 @@
 #include <stdio.h>
 #include <utlist.h>
 
-#include "daemon/disk/identity.h"
 #include "daemon/net/redis/internal.h"
 
 #define TICK_MS 50
@@ -23,8 +22,10 @@
 /* Limit of redirections in a row: servers with outdated maps may redirect in circles. */
 #define HOPS_MAX 5
 #define CHECK_MS 1000
-/* Trouble that lasts so long is reported. Arbitrary: a failover takes some seconds. */
-#define DOWN_MS 3000
+/* A replica lags if a put waits so long for it. A link stays slow while it is idle, so that is
+ * remembered for a while. Both arbitrary. */
+#define LAG_MS 250
+#define LAG_REMEMBERED_MS 300000
 /* A full server has room again when it could take the refused put twice, and at least this. With
  * less, each next value would be accepted, and then go into the log. */
 #define ROOM_BYTES (1u << 20)
@@ -108,6 +109,7 @@ static void put_ends(struct redis_op *op, enum status st)
 
 	if (st == ST_OK) {
 		redis_streams_note_put(r, &op->before);
+		redis_replicas_note_put(&op->link->replicas, &op->before);
 	}
 	op_free(op);
 	r->events.put(r->events.ctx, &thing, st);
@@ -237,6 +239,24 @@ static uint64_t last_confirmed(const struct redis *r, const struct redis_link *l
 	return last;
 }
 
+/* The oldest put that the replicas of `l` have not confirmed tells how slow they are. */
+static void note_lag(struct redis *r, struct redis_link *l)
+{
+	const uint64_t now_ms = uv_now(r->loop);
+	const struct redis_op *op;
+
+	DL_SEARCH_SCALAR(r->ops[REDIS_OP_COPIES], op, link, l);
+	if (op == NULL || op->offset == 0) {
+		return;
+	}
+	if (now_ms >= op->copy_ms + LAG_MS) {
+		r->lags_until_ms = now_ms + LAG_REMEMBERED_MS;
+	}
+	if (now_ms >= op->copy_ms + REDIS_DOWN_MS) {
+		redis_replicas_note_slow(&l->replicas, op->offset, now_ms);
+	}
+}
+
 /* WAIT only counts replicas. This reply to the ROLE behind it tells whether they are the right
  * ones: any replica that has confirmed is among the needed ones now. */
 static void on_copied(void *arg, const redisReply *reply)
@@ -259,6 +279,7 @@ static void on_copied(void *arg, const redisReply *reply)
 
 		l->alone_ms = 0;
 		copies_end(q.redis, l, all ? q.last : last_confirmed(q.redis, l), ST_OK);
+		note_lag(q.redis, l);
 	}
 	copy(l, q.redis);
 }
@@ -301,17 +322,9 @@ static void check_replicas(struct redis *r)
 	}
 }
 
-static const struct redis_link *master_alone_for(const struct redis *r, uint64_t ms)
+bool redis_is_alone_for(const struct redis *r, const struct redis_link *l, uint64_t ms)
 {
-	const struct redis_link *l;
-
-	DL_FOREACH (r->map.links, l) {
-		if (l->alone_ms != 0 && uv_now(r->loop) >= l->alone_ms + ms &&
-			redis_map_uses(r, l)) {
-			return l;
-		}
-	}
-	return NULL;
+	return l->alone_ms != 0 && uv_now(r->loop) >= l->alone_ms + ms && redis_map_uses(r, l);
 }
 
 /* --- replies -------------------------------------------------------------------------------- */
@@ -342,11 +355,7 @@ static void on_trouble(void *ctx, const struct redis_link *l, const char *text)
 		return; /* the master's own trouble says more */
 	}
 	(void)snprintf(r->trouble, sizeof r->trouble, "%.100s: %.150s", l->addr, text);
-	for (char *c = r->trouble; *c != '\0'; c++) {
-		if (*c < ' ' || *c > '~' || *c == '"') {
-			*c = '?';
-		}
-	}
+	redis_make_visible(r->trouble);
 }
 
 /* Trace seldom: thousands of operations may get the same error. */
@@ -457,6 +466,7 @@ static void on_reply(void *arg, const redisReply *reply)
 		put_ends(op, ST_OK);
 	} else {
 		op->copy = ++op->redis->last_copy;
+		op->copy_ms = uv_now(op->redis->loop);
 		op->offset = 0;
 		move(op, REDIS_OP_COPIES);
 		copy(op->link, op->redis);
@@ -485,8 +495,10 @@ const char *redis_fault(const struct redis *r)
 
 enum store_state redis_state(const struct redis *r)
 {
-	if (master_alone_for(r, 0) != NULL) {
-		return STORE_UNREPLICATED;
+	for (const struct redis_link *l = r->map.links; l != NULL; l = l->next) {
+		if (redis_is_alone_for(r, l, 0)) {
+			return STORE_UNREPLICATED;
+		}
 	}
 	if (r->down) {
 		return STORE_AWAY;
@@ -494,33 +506,9 @@ enum store_state redis_state(const struct redis *r)
 	return full_master(r) != NULL ? STORE_FULL : STORE_READY;
 }
 
-char *redis_describe_unreplicated(const struct redis *r)
+bool redis_lags(const struct redis *r)
 {
-	const struct redis_link *l = master_alone_for(r, DOWN_MS);
-	const struct redis_replica *replica;
-	char *text;
-
-	if (l == NULL) {
-		return NULL;
-	}
-	replica = redis_replicas_failing(&l->replicas, uv_now(r->loop));
-	if (replica == NULL || !identity_addr_valid(replica->addr)) {
-		NEED_MEMORY(asprintf(&text, "the master is %s", l->addr) >= 0);
-	} else {
-		NEED_MEMORY(asprintf(&text, "the replica %s of the master %s", replica->addr,
-				    l->addr) >= 0);
-	}
-	return text;
-}
-
-const char *redis_unsafe_server(const struct redis *r)
-{
-	const struct redis_link *l = r->map.links;
-
-	while (l != NULL && !(l->step == LINK_UP && l->unsafe)) {
-		l = l->next;
-	}
-	return l != NULL ? l->addr : NULL;
+	return uv_now(r->loop) < r->lags_until_ms;
 }
 
 uint64_t redis_certificate_end(const struct redis *r)
@@ -704,7 +692,7 @@ static void check_health(struct redis *r)
 		}
 		r->down = false;
 		r->well_ms = now_ms;
-	} else if (!r->down && now_ms >= r->well_ms + DOWN_MS) {
+	} else if (!r->down && now_ms >= r->well_ms + REDIS_DOWN_MS) {
 		r->down = true;
 		TRACE(&r->o.trace, TRACE_WARN, "store.down", "store=%s text=\"%s\"", r->url.shown,
 			r->trouble);
@@ -721,12 +709,13 @@ static void on_tick(uv_timer_t *timer)
 	}
 	redis_sentinels_tick(r);
 	redis_map_tick(r);
-	redis_absent_tick(r);
+	redis_replica_links_tick(r);
+	redis_streams_tick(r);
 	if (uv_now(r->loop) >= r->checked_ms + CHECK_MS) {
 		r->checked_ms = uv_now(r->loop);
 		check_health(r);
 		redis_map_check(r);
-		redis_absent_check(r);
+		redis_replica_links_check(r);
 		check_replicas(r);
 	}
 	redis_start_waiting(r);
@@ -757,7 +746,7 @@ static void set_login(struct redis *r, const char *password)
 {
 	r->link_events.user = r->url.user[0] != '\0' ? r->url.user : r->o.user;
 	r->link_events.password = r->url.password[0] != '\0' ? r->url.password : password;
-	redis_absent_renew(r);
+	redis_replica_links_renew(r);
 }
 
 struct redis *redis_open(
@@ -806,7 +795,7 @@ void redis_close(struct redis *r, void (*closed)(void *ctx), void *ctx)
 	r->closed_ctx = ctx;
 	r->map.n_links++; /* count the timer as one more handle to close */
 	redis_sentinels_close(r);
-	redis_absent_close(r);
+	redis_replica_links_close(r);
 	redis_map_close(r);
 	free_all(&r->ops[REDIS_OP_WAITS]);
 	free_all(&r->ops[REDIS_OP_COPIES]);

@@ -14,7 +14,9 @@
  *   redis/map.c    which server has which keys
  *   redis/sentinel.c  which server is the master, by the word of Sentinels
  *   redis/replicas.c  which replicas must have a put
- *   redis/absent.c whether a replica that fails was promoted
+ *   redis/replica_links.c  the settings of the replicas, and whether one was promoted
+ *   redis/streams.c  whether a failover has lost puts
+ *   redis/overview.c, servers.c  the table of all servers, and the problems that follow from it
  *   redis/paired.c the replicas, across restarts
  *   redis/link.c   one connection
  *   redis/tls.c    its encryption
@@ -26,6 +28,7 @@
 #include <uv.h>
 
 #include "core/base/env.h"
+#include "daemon/net/redis/servers.h"
 #include "daemon/net/redis/tls.h"
 
 struct redis;
@@ -64,14 +67,11 @@ void redis_drop(struct redis *r, const struct store_key *key, uint32_t part);
 void redis_list(struct redis *r, uint64_t cluster, bool first);
 const char *redis_fault(const struct redis *r);
 enum store_state redis_state(const struct redis *r);
-/* Name a master whose replicas have not confirmed for a while, and the replica if it is known.
- * The caller frees the text. NULL: none. */
-char *redis_describe_unreplicated(const struct redis *r);
-/* The address of a server that would lose acknowledged data in a crash, borrowed. NULL: none. */
-const char *redis_unsafe_server(const struct redis *r);
-/* The address of a master that has taken over without acknowledged puts, borrowed. Each such
- * failover is returned once. NULL: none. */
-const char *redis_take_stale_master(struct redis *r);
+bool redis_lags(const struct redis *r);
+/* The servers as this node sees them now. The caller finishes the table. */
+struct redis_servers redis_overview(const struct redis *r);
+/* The masters that are `stale` in that table have been reported. */
+void redis_forget_failovers(struct redis *r);
 /* See redis_trust_end(). */
 uint64_t redis_certificate_end(const struct redis *r);
 

@@ -8,6 +8,15 @@
 
 #include "include/coordfs/util.h"
 
+#define SLOW_REMEMBERED_MS 10000 /* arbitrary: from one slow put to the next */
+#define PROGRESS_BYTES 4096u     /* more than a master sends in a second to ask for confirmations */
+#define COMMAND_BYTES_MAX (4u << 20) /* more than the largest put */
+
+bool redis_stream_is(const struct redis_stream_id *a, const struct redis_stream_id *b)
+{
+	return a->text[0] != '\0' && strcmp(a->text, b->text) == 0;
+}
+
 struct redis_replica *redis_replicas_add(struct redis_replicas *set, const char *addr)
 {
 	struct redis_replica *replica = xcalloc(1, sizeof *replica);
@@ -43,6 +52,34 @@ static struct redis_replica *find_unlisted(
 	return best;
 }
 
+static void set_behind(struct redis_replicas *set, struct redis_replica *r, bool behind)
+{
+	set->recorded = set->recorded && r->behind == behind;
+	r->behind = behind;
+	r->missed = set->acked;
+}
+
+static bool has_passed(const struct redis_replicas *set, const struct redis_replica *r,
+	const struct redis_position *p)
+{
+	return r->offset > p->offset || r->offset >= set->master_offset;
+}
+
+/* A replica that has just connected gets the same time to catch up as one that fails. */
+static void check_behind(struct redis_replicas *set, struct redis_replica *r, uint64_t now_ms)
+{
+	if (set->acked.offset == 0 || has_passed(set, r, &set->acked)) {
+		r->lacks_ms = 0;
+	} else if (r->lacks_ms == 0) {
+		r->lacks_ms = now_ms;
+	}
+	if (r->lacks_ms != 0 && now_ms >= r->lacks_ms + REPLICA_DEAD_MS) {
+		set_behind(set, r, true);
+	} else if (r->behind && has_passed(set, r, &r->missed)) {
+		set_behind(set, r, false);
+	}
+}
+
 static void take_listed(
 	struct redis_replicas *set, const redisReply *entry, const char *run_id, uint64_t now_ms)
 {
@@ -52,6 +89,7 @@ static void take_listed(
 
 	r = r != NULL ? r : redis_replicas_add(set, addr);
 	if (offset != r->offset || offset >= set->master_offset) {
+		set->recorded = set->recorded && !r->dead;
 		r->dead = false;
 		r->stuck_ms = 0;
 	} else if (r->stuck_ms == 0) {
@@ -59,6 +97,8 @@ static void take_listed(
 	}
 	r->offset = offset;
 	r->listed = true;
+	r->seen_ms = now_ms;
+	check_behind(set, r, now_ms);
 	if (strcmp(r->listed_by, run_id) != 0) {
 		(void)snprintf(r->listed_by, sizeof r->listed_by, "%s", run_id);
 		set->recorded = false;
@@ -68,6 +108,24 @@ static void take_listed(
 static bool follows(const struct redis_replica *r, uint64_t now_ms)
 {
 	return r->listed && (r->stuck_ms == 0 || now_ms < r->stuck_ms + REPLICA_STUCK_MS);
+}
+
+bool redis_replica_has_twin(const struct redis_replicas *set, const struct redis_replica *replica)
+{
+	const struct redis_replica *r = set->all;
+
+	while (r != NULL && (r == replica || !r->listed || strcmp(r->addr, replica->addr) != 0)) {
+		r = r->next;
+	}
+	return r != NULL;
+}
+
+/* One that has a twin was a former connection of that replica. */
+static bool is_forgotten(
+	const struct redis_replicas *set, const struct redis_replica *r, uint64_t now_ms)
+{
+	return r->dead && !r->listed &&
+	       (now_ms >= r->seen_ms + REPLICA_FORGET_MS || redis_replica_has_twin(set, r));
 }
 
 /* true: a replica is dead from now on. */
@@ -87,8 +145,9 @@ static bool find_dead(struct redis_replicas *set, uint64_t now_ms)
 			r->failed_ms = now_ms;
 		} else if (now_ms >= r->failed_ms + REPLICA_DEAD_MS) {
 			r->dead = found = true;
+			set->recorded = false;
 		}
-		if (r->dead && !r->listed) {
+		if (is_forgotten(set, r, now_ms)) {
 			redis_replicas_remove(set, r);
 		}
 	}
@@ -120,6 +179,9 @@ bool redis_replicas_update(
 	bool died;
 
 	set->master_offset = (uint64_t)role->element[1]->integer;
+	if (set->acked.offset > set->master_offset) { /* the master has begun a new stream */
+		set->acked = (struct redis_position){0};
+	}
 	LL_FOREACH (set->all, r) {
 		r->listed = false;
 	}
@@ -131,15 +193,52 @@ bool redis_replicas_update(
 	return died;
 }
 
-const struct redis_replica *redis_replicas_failing(
-	const struct redis_replicas *set, uint64_t now_ms)
+void redis_replicas_note_put(struct redis_replicas *set, const struct redis_position *before)
 {
-	const struct redis_replica *r = set->all;
+	struct redis_replica *r;
 
-	while (r != NULL && (r->dead || follows(r, now_ms))) {
-		r = r->next;
+	set->acked = *before;
+	LL_FOREACH (set->all, r) {
+		set_behind(set, r, r->dead);
 	}
-	return r;
+}
+
+void redis_replicas_note_slow(struct redis_replicas *set, uint64_t offset, uint64_t now_ms)
+{
+	struct redis_replica *r;
+
+	LL_FOREACH (set->all, r) {
+		if (!r->dead && r->offset < offset) {
+			r->slow_until_ms = now_ms + SLOW_REMEMBERED_MS;
+		}
+	}
+}
+
+/* A replica confirms only whole commands, and a large one can take seconds on a slow link. */
+void redis_replica_note_read(struct redis_replica *replica, uint64_t read_offset)
+{
+	if (!replica->dead && read_offset >= replica->read_offset + PROGRESS_BYTES &&
+		read_offset <= replica->offset + COMMAND_BYTES_MAX) {
+		replica->stuck_ms = 0;
+	}
+	replica->read_offset = read_offset;
+}
+
+void redis_replicas_revive(struct redis_replicas *set, struct redis_replica *replica)
+{
+	replica->dead = false;
+	set->recorded = false;
+}
+
+enum redis_replica_state redis_replica_state(const struct redis_replica *replica, uint64_t now_ms)
+{
+	if (replica->dead) {
+		return REPLICA_DEAD;
+	}
+	if (!follows(replica, now_ms)) {
+		return REPLICA_FAILS;
+	}
+	return now_ms < replica->slow_until_ms ? REPLICA_SLOW : REPLICA_FOLLOWS;
 }
 
 void redis_replicas_doubt(struct redis_replicas *set)

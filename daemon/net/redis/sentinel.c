@@ -43,6 +43,16 @@ void redis_sentinels_close(struct redis *r)
 	}
 }
 
+const struct redis_link *redis_sentinel_link(const struct redis *r, size_t number)
+{
+	const struct redis_sentinel *s = r->sentinels;
+
+	for (; s != NULL && number > 0; number--) {
+		s = s->next;
+	}
+	return s != NULL ? s->link : NULL;
+}
+
 static bool counts(const struct redis_sentinel *s)
 {
 	return s->link->step == LINK_UP && s->master[0] != '\0';

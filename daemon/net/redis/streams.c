@@ -3,8 +3,8 @@
  *
  * Redis names the stream of a master's writes by a replication id. A promoted replica tells which
  * stream it has followed, and up to which offset. If a put came after that offset, it is lost.
- * This serves only the status. A replica that has restarted may have forgotten its stream, and then
- * only a read finds the loss.
+ * This serves only the status. A replica that has restarted may have forgotten its stream. It
+ * counts as stale if it was behind when its master last told of it.
  */
 #include "daemon/net/redis/internal.h"
 
@@ -30,18 +30,33 @@ void redis_streams_note_put(struct redis *r, const struct redis_position *before
 	s->before_put.offset = MAX(s->before_put.offset, before->offset);
 }
 
-const char *redis_take_stale_master(struct redis *r)
+void redis_streams_judge(struct redis_link *master, const struct redis_replica *replica)
 {
-	for (const struct redis_link *l = r->map.links; l != NULL; l = l->next) {
+	const bool has_caught_up =
+		redis_stream_is(&master->promoted_at.stream, &replica->missed.stream) &&
+		master->promoted_at.offset > replica->missed.offset;
+
+	master->stale = master->stale || (replica->behind && !has_caught_up);
+}
+
+void redis_streams_tick(struct redis *r)
+{
+	for (struct redis_link *l = r->map.links; l != NULL; l = l->next) {
 		struct redis_stream *s = TABLE_FIND(r->streams, l->promoted_at.stream);
 
 		if (s != NULL && l->promoted_at.offset <= s->before_put.offset &&
 			redis_map_uses(r, l)) {
 			TABLE_DROP(r->streams, s);
-			return l->addr;
+			l->stale = true;
 		}
 	}
-	return NULL;
+}
+
+void redis_forget_failovers(struct redis *r)
+{
+	for (struct redis_link *l = r->map.links; l != NULL; l = l->next) {
+		l->stale = false;
+	}
 }
 
 void redis_streams_fini(struct redis *r)

@@ -193,6 +193,15 @@ uint64_t redis_replica_parse(const redisReply *reply, char ret_addr[RAFT_ADDR_MA
 		       : 0;
 }
 
+void redis_make_visible(char *text)
+{
+	for (char *c = text; *c != '\0'; c++) {
+		if (*c < ' ' || *c > '~' || *c == '"') {
+			*c = '?';
+		}
+	}
+}
+
 const char *redis_info_field(const redisReply *info, const char *name)
 {
 	const char *at = info->type == REDIS_REPLY_STRING ? info->str : "";

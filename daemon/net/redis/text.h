@@ -60,6 +60,9 @@ bool redis_master_parse(const redisReply *reply, char ret_addr[RAFT_ADDR_MAX]);
  * becomes "?". */
 uint64_t redis_replica_parse(const redisReply *reply, char ret_addr[RAFT_ADDR_MAX]);
 
+/* Keep only visible ASCII without double quotes, for reports and the log. */
+void redis_make_visible(char *text);
+
 /* The rest of a reply to INFO, from the value of this field on; "": it has no such field. */
 const char *redis_info_field(const redisReply *info, const char *name);
 /* By this reply to INFO memory, are `bytes` free, or a quarter of maxmemory? */

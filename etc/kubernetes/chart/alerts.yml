@@ -242,6 +242,30 @@ groups:
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: new messages and values go into the log, because no replica confirms for Redis, or not each one that may take over"
           description: "Next step: bring the replica back, or finish the failover if it was promoted. To do without it for good, first shut it down and make sure that it has not taken over. Then remove the file redis-replicated from the directory of each node, and run `coordctl restart` there."
+      - alert: CoordfsStoreReplicaBehind
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="store_replica_behind"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="store_replica_behind"}, "node", "$1", "exported_node", "(.+)"))
+        for: 30s
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: a replica of Redis that may take over lacks acknowledged bytes"
+          description: "Next step: let the replica catch up, or shut it down. Until then, keep it from taking over: run `CONFIG SET replica-priority 0` on it, or in a Redis Cluster `CONFIG SET cluster-replica-no-failover yes`, and then `CONFIG REWRITE`. Do not promote it by hand."
+      - alert: CoordfsStoreReplicaEvicts
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="store_replica_evicts"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="store_replica_evicts"}, "node", "$1", "exported_node", "(.+)"))
+        for: 0s
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: a replica of Redis could not be used after a failover, because it may evict data"
+          description: "Next step: run `CONFIG SET maxmemory-policy noeviction` on the replica, and then `CONFIG REWRITE`."
+      - alert: CoordfsStoreReplicaSlow
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="store_replica_slow"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="store_replica_slow"}, "node", "$1", "exported_node", "(.+)"))
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: large messages and values wait for a slow replica of Redis"
+          description: "Next step: check the network and the disk of the replica, and what else writes to that Redis."
       - alert: CoordfsStoreBypassed
         expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="store_bypassed"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
           or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="store_bypassed"}, "node", "$1", "exported_node", "(.+)"))

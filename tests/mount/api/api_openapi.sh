@@ -11,7 +11,7 @@
 posts=(/lock/acquire /lock/renew /lock/release /queue/push /queue/pop /queue/ack /queue/nack /queue/renew
 	/queue/peek /queue/set /cache/read /cache/write /cache/add /cache/list /lock/break /members)
 reports=(/lock/status /queue/status /raft/status /nodes /ring /sessions /clients /version /problems /past /cache/status /metrics '/events?kept=1')
-reports+=(/lease/status)
+reports+=(/lease/status /store/status)
 pages=(/openapi.json /docs /)
 posts+=(/token/create /token/revoke /queue/bury /queue/wait /queue/remove /queue/requeue /queue/skip /queue/workers
 	/queue/show /queue/results /queue/finished /queue/purge /writable)

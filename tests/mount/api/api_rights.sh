@@ -169,6 +169,7 @@ http_forbids_what_files_forbid() {
 
 	may yes GET /lock/status '' 'cat status/locks'
 	may yes GET /lease/status ''
+	may yes GET /store/status ''
 	may yes GET /queue/status '' 'cat status/queues'
 	may yes GET /cache/status '' 'cat status/cache'
 	may yes GET /raft/status '' 'cat status/raft'

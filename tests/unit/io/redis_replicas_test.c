@@ -82,10 +82,68 @@ static void each_replica_that_may_take_over_is_needed(void **state)
 	}
 }
 
+static void list_at(struct redis_replicas *set, uint64_t second, const char *listed)
+{
+	take_step(set, &(struct step){.second = second, .listed = listed});
+}
+
+/* Replica b leaves, and a put after offset 5 is acknowledged without it. */
+static const struct redis_replica *leave_behind(struct redis_replicas *set)
+{
+	list_at(set, 1, "a9b1");
+	list_at(set, 2, "a9");
+	list_at(set, 17, "a9");
+	assert_true(set->all->next->dead);
+	assert_false(set->all->next->behind);
+	redis_replicas_note_put(set, &(struct redis_position){.offset = 5});
+	assert_false(set->all->behind);
+	assert_true(set->all->next->behind);
+	return set->all->next;
+}
+
+static void a_replica_is_behind_until_it_has_the_last_put(void **state)
+{
+	CLEANUP(redis_replicas_fini) struct redis_replicas set = {0};
+	const struct redis_replica *b = leave_behind(&set);
+
+	list_at(&set, 20, "a9b5");
+	assert_false(b->dead);
+	assert_true(b->behind);
+	list_at(&set, 21, "a9b6");
+	assert_false(b->behind);
+}
+
+static void a_replica_that_stays_away_is_forgotten(void **state)
+{
+	CLEANUP(redis_replicas_fini) struct redis_replicas set = {0};
+
+	(void)leave_behind(&set);
+	list_at(&set, REPLICA_FORGET_MS / 1000, "a9");
+	assert_non_null(set.all->next);
+	list_at(&set, REPLICA_FORGET_MS / 1000 + 1, "a9");
+	assert_null(set.all->next);
+}
+
+static void a_new_replica_has_time_to_catch_up(void **state)
+{
+	CLEANUP(redis_replicas_fini) struct redis_replicas set = {0};
+
+	list_at(&set, 1, "a9");
+	redis_replicas_note_put(&set, &(struct redis_position){.offset = 5});
+	list_at(&set, 2, "a9b0");
+	list_at(&set, 16, "a9b1");
+	assert_false(set.all->next->behind);
+	list_at(&set, 17, "a9b2");
+	assert_true(set.all->next->behind);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(each_replica_that_may_take_over_is_needed),
+		cmocka_unit_test(a_replica_is_behind_until_it_has_the_last_put),
+		cmocka_unit_test(a_replica_that_stays_away_is_forgotten),
+		cmocka_unit_test(a_new_replica_has_time_to_catch_up),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

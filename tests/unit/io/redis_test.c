@@ -716,6 +716,13 @@ static void what_a_crash_would_lose_is_told(void **state)
 	assert_int_equal(traces(f, "store.unsafe"), 1);
 }
 
+static bool is_unsafe(const struct fixture *f)
+{
+	CLEANUP(redis_servers_fini) struct redis_servers servers = redis_overview(f->redis);
+
+	return servers.at[0].settings == REDIS_SETTINGS_UNSAFE;
+}
+
 static void a_missing_append_only_file_is_seen_without_config(void **state)
 {
 	struct fixture *f = *state;
@@ -724,9 +731,9 @@ static void a_missing_append_only_file_is_seen_without_config(void **state)
 	says(s, "CONFIG", "-ERR unknown command 'CONFIG'\r\n");
 	says(s, "INFO", "$13\r\naof_enabled:0\r\n");
 	use(f, 1);
-	AWAIT(f, redis_unsafe_server(f->redis) != NULL);
+	AWAIT(f, is_unsafe(f));
 	says(s, "INFO", "$13\r\naof_enabled:1\r\n");
-	AWAIT(f, redis_unsafe_server(f->redis) == NULL);
+	AWAIT(f, !is_unsafe(f));
 	assert_int_equal(traces(f, "store.unsafe"), 1);
 }
 

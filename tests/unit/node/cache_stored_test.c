@@ -2,6 +2,7 @@
  * cache_stored_test.c - values whose bytes are in a store, which may be full.
  */
 #include "core/base/base.h"
+#include "core/state/values/data.h"
 #include "core/store/store.h"
 #include "include/coordfs/problem.h"
 #include "tests/unit/node/cache_node_fixture.h"
@@ -48,6 +49,13 @@ static enum store_state env_state(void *ctx)
 	return known;
 }
 
+static bool lags;
+
+static bool env_lags(void *ctx)
+{
+	return lags;
+}
+
 static void start(void **state, size_t value_bytes)
 {
 	struct world *w;
@@ -57,6 +65,7 @@ static void start(void **state, size_t value_bytes)
 	memset(stored, 0, sizeof stored);
 	memset(stored, 'v', value_bytes);
 	known = STORE_READY;
+	lags = false;
 	memset(put_by, 0, sizeof put_by);
 	for (uint64_t id = 1; id <= 3; id++) {
 		struct env *env = &w->boxes[id].env;
@@ -67,6 +76,7 @@ static void start(void **state, size_t value_bytes)
 		env->store_drop = env_drop;
 		env->store_list = env_list;
 		env->store_state = env_state;
+		env->store_lags = env_lags;
 	}
 }
 
@@ -310,13 +320,80 @@ static void a_replica_that_another_node_misses_counts_for_all(void **state)
 	assert_int_equal(store_state(node_at(w, 1)), STORE_READY);
 }
 
+/* The store does not answer the put of "x", which is overdue. */
+static uint64_t write_behind_a_slow_replica(struct world *w)
+{
+	const uint64_t file = create(w, 1, "x", false);
+
+	lags = true;
+	put(w, 1, file, stored);
+	pass(w, 5000);
+	assert_int_not_equal(put_by[1].number, 0);
+	return file;
+}
+
+static void a_writer_of_bulk_waits_for_a_slow_replica(void **state)
+{
+	struct world *w = *state;
+	const uint64_t file = write_behind_a_slow_replica(w);
+	struct core_cache_change change;
+	struct one o;
+
+	write_begin(w, 1, file, stored, &change, &o);
+	pass(w, 1500);
+	assert_int_equal(core_data_size(state_value(node_at(w, 2)->state, file)->data), 0);
+	answer_put(w, 1, ST_OK);
+	pass(w, 200);
+	assert_answer(&o, ST_OK);
+	assert_int_equal(state_value(node_at(w, 2)->state, file)->data->n_away, 2);
+}
+
+/* Otherwise all bulk would follow into the log. */
+static void a_small_write_passes_a_slow_replica_and_bulk_still_waits(void **state)
+{
+	struct world *w = *state;
+	const uint64_t flag = create(w, 1, "flag", false);
+	const uint64_t file = write_behind_a_slow_replica(w);
+	struct core_cache_change change;
+	struct one o;
+
+	write_begin(w, 1, flag, "on", &change, &o);
+	pass(w, 200);
+	assert_answer(&o, ST_OK);
+	assert_value(w, "x", stored);
+	stored[0] = '!';
+	write_begin(w, 1, file, stored, &change, &o);
+	pass(w, 1500);
+	stored[0] = 'v';
+	assert_value(w, "x", stored);
+	answer_put(w, 1, ST_OK);
+	pass(w, 200);
+	assert_answer(&o, ST_OK);
+}
+
+static void a_reader_on_another_node_passes_a_slow_replica(void **state)
+{
+	struct world *w = *state;
+	struct one o;
+
+	(void)write_behind_a_slow_replica(w);
+	read_begin(w, 2, "x", &o);
+	pass(w, 200);
+	assert_answer(&o, ST_OK);
+	assert_string_equal(o.text, stored);
+}
+
 /* Only a value of one piece goes from node to node with its line. */
 #define small_test(test) cmocka_unit_test_setup_teardown(test, setup_small, teardown)
+#define large_test(test) cmocka_unit_test_setup_teardown(test, setup_large, teardown)
 #define full_test(test) {#test "_by_default", test, setup_large, teardown, NULL}, small_test(test)
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		large_test(a_writer_of_bulk_waits_for_a_slow_replica),
+		large_test(a_small_write_passes_a_slow_replica_and_bulk_still_waits),
+		large_test(a_reader_on_another_node_passes_a_slow_replica),
 		full_test(a_node_that_stops_does_not_wait_for_the_store),
 		full_test(a_replica_that_another_node_misses_counts_for_all),
 		full_test(a_write_to_a_full_store_succeeds_or_has_no_effect),
