@@ -88,7 +88,8 @@ static bool lacks_only_redis(struct http_request *r)
 	const struct core_health health = api_health(http_context(r));
 
 	return health.store_away && health.session && health.leader != 0 &&
-	       (path_begins(r, "/cache/") || path_begins(r, "/queue/"));
+	       (path_begins(r, "/cache/") || path_begins(r, "/queue/") ||
+		       path_begins(r, "/history/read"));
 }
 
 void api_refuse_status(struct http_request *r, enum status st)
@@ -139,7 +140,9 @@ void api_refuse_status(struct http_request *r, enum status st)
 	if (st == ST_TIMEOUT && lacks_only_redis(r)) {
 		message = "Redis cannot be used: see 'coordctl status'. A write may have taken "
 			  "effect: check that before you repeat it";
-	} else if (st == ST_TIMEOUT && api_route(r)->role <= ROLE_READ) {
+	} else if (st == ST_TIMEOUT &&
+		   (api_route(r)->role <= ROLE_READ ||
+			   (path_begins(r, "/history/") && api_route(r)->class == ROUTE_READ))) {
 		message = "the cluster does not answer: ask again, or see 'coordctl status'";
 	} else if (st == ST_NOT_FOUND && path_begins(r, "/cache/")) {
 		message = "there is no value with that key";

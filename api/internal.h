@@ -491,6 +491,14 @@ bool api_resolve(
 void api_watch_path(
 	struct api *a, struct http_request *r, struct core_name key, struct core_cache_op *watch);
 
+/* --- histories (history/) ---------------------------------------------------------------- */
+
+api_handler api_history_read;
+api_handler api_history_list;
+api_handler api_history_changes;
+api_handler api_history_set;
+api_handler api_history_forget;
+
 /* --- operators (cluster.c) --------------------------------------------------------------- */
 
 api_handler api_members;

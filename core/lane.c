@@ -102,6 +102,7 @@ enum lane lane_of(const void *body, size_t len)
 		return LANE_URGENT;
 	case WIRE__FRAME__BODY_PROPOSE:
 	case WIRE__FRAME__BODY_UPLOAD:
+	case WIRE__FRAME__BODY_HISTORY_ANSWER:
 	case WIRE__FRAME__BODY_CHUNK_OFFER:
 	case WIRE__FRAME__BODY_SNAPSHOT_PART:
 		return LANE_BULK;

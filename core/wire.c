@@ -21,6 +21,7 @@
 #include "include/coordfs/rights.h"
 #include "include/coordfs/check.h"
 #include "include/coordfs/oneof.h"
+#include "include/coordfs/history/history.h"
 #include "include/coordfs/queue.h"
 #include "include/coordfs/util.h"
 
@@ -527,6 +528,16 @@ static bool stored_valid(const Wire__StoredBytes *w)
 	return w == NULL || (w->number != 0 && w->len <= RAFT_ENTRY_BYTES_MAX);
 }
 
+static bool history_answer_valid(const Wire__HistoryAnswer *w)
+{
+	bool valid = w->status < ST_MAX_ && w->status != ST_WAITING && w->miss < HISTORY_MISSES_;
+
+	for (size_t i = 0; i < w->n_items; i++) {
+		valid = valid && w->items[i]->change < HISTORY_CHANGES_;
+	}
+	return valid;
+}
+
 static bool looked_valid(const Wire__Looked *w)
 {
 	for (size_t i = 0; i < w->n_messages; i++) {
@@ -716,6 +727,11 @@ static bool body_valid(const Wire__Frame *w)
 		return w->look->start <= CORE_LIST_LAST_DONE;
 	case WIRE__FRAME__BODY_LOOKED:
 		return looked_valid(w->looked);
+	case WIRE__FRAME__BODY_HISTORY_QUESTION:
+		return w->history_question->ask < HISTORY_ASKS_ &&
+		       w->history_question->len <= HISTORY_READ_MAX;
+	case WIRE__FRAME__BODY_HISTORY_ANSWER:
+		return history_answer_valid(w->history_answer);
 	case WIRE__FRAME__BODY_SLICE_DIFFERS:
 		return w->slice_differs->n_nodes == w->slice_differs->n_digests &&
 		       w->slice_differs->n_nodes <= RAFT_SERVERS_MAX;

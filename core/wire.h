@@ -106,6 +106,8 @@
 #define WIRE_FORMAT_DROPPED_LINES 12u
 /* Of members that keep a copy of a moved member's directory out. No command has this format. */
 #define WIRE_FORMAT_MOVES 12u
+/* Of the histories of values. */
+#define WIRE_FORMAT_HISTORY 12u
 /* The newest format that this program reads. */
 #define WIRE_FORMAT_NEWEST 12u
 

@@ -209,6 +209,7 @@ bool arguments_read(struct arguments *a, char **words, struct ctl *ctl)
 	}
 	ctl->operands = xcalloc(n + 1, sizeof *ctl->operands); /* until the process ends */
 	ctl->timeout_ms = ctl->dead = ctl->later = CTL_UNSET;
+	ctl->keep_ms = ctl->max_bytes = ctl->max_entries = CTL_UNSET;
 	commands_init(ctl);
 	a->cli = (struct cli){
 		.options = commands_shared, .into = ctl, .words = words, .takes_empty = true};

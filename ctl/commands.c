@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "include/coordfs/core.h"
+#include "include/coordfs/history/history.h"
 #include "include/coordfs/ranges.h"
 #include "include/coordfs/role.h"
 #include "ctl/examples.h"
@@ -132,6 +133,7 @@ static bool is_period(void *into, const char *value)
 #define ROW_LONG_TTL(help) {"ttl", 0, "TIME", help, AT(ttl_ms), RANGE_LONG_LEASE, .take = take_ttl}
 #define ROW_IF_VERSION \
 	{"if-version", 0, "VERSION", "exit with 3 unless the value has this version; 0: it is missing", AT(if_version), RANGE_ID}
+#define ROW_PAST {"at", 0, "WHEN", "read the history: as it was at this time, such as '2030-01-31 06:00'", AT(at)}
 #define ROW_PRINT_VERSION(help) {"print-version", 0, NULL, help, AT(print_version)}
 
 const struct cli_option commands_shared[] = {
@@ -298,7 +300,7 @@ static const struct cli_option purge_options[] = {
 
 static struct cli_option set_options[QUEUE_SETTINGS_N + 1]; /* see commands_init() */
 
-static const struct cli_option get_options[] = {ROW_PRINT_VERSION("print its version instead"), {0}};
+static const struct cli_option get_options[] = {ROW_PRINT_VERSION("print its version instead"), ROW_PAST, {0}};
 static const struct cli_option put_options[] = {
 	{"replace", 0, NULL, "put a new file in the value's place, as mv does; readers keep the old one whole", AT(replaces_file)},
 	ROW_IF_VERSION,
@@ -310,6 +312,16 @@ static const struct cli_option rm_options[] = {ROW_IF_VERSION, {0}};
 static const struct cli_option ls_options[] = {
 	{"recursive", 'R', NULL, "also list the directories below, and print whole keys", AT(recursive)},
 	{"prefix", 0, NULL, "print the key of each value that begins with KEY", AT(prefix)},
+	ROW_PAST,
+	{0},
+};
+
+static const struct cli_option history_options[] = {
+	{"keep", 0, "TIME", "keep the changes of this directory at the top of cache/ for so long, such as 30d; 0 ends its history",
+		AT(keep_ms), {QUANTITY_DURATION, SECOND_MS, LONGEST_MS, .or_zero = true}},
+	{"max-bytes", 0, "SIZE", "with --keep: drop the oldest changes beyond this size; at first 64M", AT(max_bytes), RANGE_HISTORY_BYTES(SIZE)},
+	{"max-entries", 0, "N", "with --keep: the same for their number; at first 100000", AT(max_entries), RANGE_HISTORY_ENTRIES},
+	{"forget", 0, NULL, "erase the former bytes of KEY, and of all keys below it", AT(forgets)},
 	{0},
 };
 
@@ -433,6 +445,8 @@ const struct command commands[] = {
 	{"put", "KEY [VALUE]", "set cache/KEY to VALUE, or to standard input", ctl_put, put_options},
 	{"ls", "[KEY...]", "list the names in cache/, or in these directories of it", ctl_ls, ls_options},
 	{"rm", "KEY", "remove the value, link or empty directory cache/KEY", ctl_rm, rm_options},
+	{"history", "[KEY]", "list who has changed cache/KEY and when; or keep the history of a directory",
+		ctl_history, history_options},
 	{"watch", "KEY [-- COMMAND...]",
 		"print the value or directory cache/KEY, or run a command, at each change",
 		ctl_watch, watch_options, .rest = REST_PROGRAM},

@@ -58,7 +58,9 @@ struct ctl {
 	const char *message, *lease; /* of a lock */
 	uint64_t retry_ms, debounce_ms;
 	bool print_version, skip_empty, replaces_file;
-	bool recursive, prefix; /* of `ls` */
+	bool recursive, prefix;                   /* of `ls` */
+	uint64_t keep_ms, max_bytes, max_entries; /* of `history`, as is the next; or CTL_UNSET */
+	bool forgets;
 	bool forwards_hup;
 	const char *check;
 	const char *log_file;
@@ -193,6 +195,7 @@ int ctl_get(const struct ctl *ctl);
 int ctl_put(const struct ctl *ctl);
 int ctl_ls(const struct ctl *ctl);
 int ctl_rm(const struct ctl *ctl);
+int ctl_history(const struct ctl *ctl);
 int ctl_value_run(const struct ctl *ctl);
 int ctl_watch(const struct ctl *ctl);
 int ctl_backup(const struct ctl *ctl);

@@ -63,6 +63,8 @@ static const struct example {
 	{"put", "change a setting for all machines", "coordctl put --replace app/limit 100"},
 	{"ls", "list all keys below a directory", "coordctl ls -R app"},
 	{"rm", "remove a setting", "coordctl rm app/limit"},
+	{"history", "keep the changes of a directory for 30 days, and list them",
+		"coordctl history --keep 30d app/ && coordctl history app/"},
 	{"watch", "reload a service now, and after each change in a directory",
 		"coordctl watch -c app/ -- systemctl reload app"},
 	{"value run", "list a server in cache/web/ for as long as it runs",

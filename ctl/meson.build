@@ -47,6 +47,8 @@ ctl_sources = files(
   'debug/local.c',
   'debug/log_level.c',
   'debug/redact.c',
+  'history/history.c',
+  'history/past.c',
   'http/answer.c',
   'http/client.c',
   'http/cluster_time.c',

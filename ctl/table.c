@@ -6,6 +6,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <time.h>
+#include <unistr.h>
 #include <uniwidth.h>
 
 #include "common/utf8.h"
@@ -54,6 +55,17 @@ static size_t escape_len(const char *text)
 		n++;
 	}
 	return n + (text[n] >= '0' && text[n] <= '~');
+}
+
+void table_restore_bytes(char *name)
+{
+	const uint8_t *from = (const uint8_t *)name;
+	ucs4_t character;
+
+	while ((from = u8_next(&character, from)) != NULL) {
+		*name++ = (char)character;
+	}
+	*name = '\0';
 }
 
 void table_clean(char *text, size_t len)

@@ -41,6 +41,9 @@ char *table_text(const char *text, bool plain);
 /* The same for a name, which is not plain if it has blanks. */
 char *table_name(const char *name);
 
+/* Turn a name that an answer marks with "not_utf8" into its bytes, in place. */
+void table_restore_bytes(char *name);
+
 /* Make what a program has written plain text, in place: remove escape sequences, and control
  * characters except line ends and tabs. A byte that is no UTF-8 becomes '?'. Appends a NUL. */
 void table_clean(char *text, size_t len);

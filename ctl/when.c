@@ -19,7 +19,7 @@
 
 static const struct quantity at_range = RANGE_AT;
 
-static struct time_zone zone_at(int64_t unix_s)
+struct time_zone when_zone_at(int64_t unix_s)
 {
 	struct tm tm = {.tm_zone = ""};
 	struct time_zone zone;
@@ -33,8 +33,8 @@ static struct time_zone zone_at(int64_t unix_s)
 static bool parse(const char *text, uint64_t now_unix_ms, uint64_t *ret_unix_ms,
 	struct quantity_error *ret_error)
 {
-	return quantity_parse_time(&at_range, text, &(struct time_context){now_unix_ms, zone_at},
-		ret_unix_ms, ret_error);
+	return quantity_parse_time(&at_range, text,
+		&(struct time_context){now_unix_ms, when_zone_at}, ret_unix_ms, ret_error);
 }
 
 uint64_t when_parse_here(const char *option, const char *text)

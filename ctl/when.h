@@ -7,6 +7,8 @@
 #include "ctl/http/client.h"
 #include "ctl/ctl.h"
 
+/* The user's zone, for struct time_context. */
+struct time_zone when_zone_at(int64_t unix_s);
 /* Parse the value of --at into Unix milliseconds, not 0, and warn if that is long past. */
 uint64_t when_parse(struct client *c, const char *text);
 /* Parse the time of an option by the clock of this machine, or end the process. */

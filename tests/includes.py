@@ -6,7 +6,7 @@ import re
 import sys
 
 PURE = ["core", "core/raft", "core/state", "core/base", "core/store", "core/locks", "core/queues", "core/cache",
-        "core/leases", "core/clients", "core/reports", "core/node"]
+        "core/leases", "core/history", "core/clients", "core/reports", "core/node"]
 PART = ["core", "core/raft", "core/state", "core/base"]
 MOUNT = ["common", "fs", "fs/proc", "fs/base", "fs/takeover"]
 IO = ["common", "api/httpd", "daemon/disk", "daemon/net", "daemon/server"]
@@ -28,7 +28,8 @@ BELOW = {
     "core/leases": PART,
     "core/queues": PART + ["core/store", "core/cache"],
     "core/cache": PART + ["core/store"],
-    "core/clients": PART + ["core/store", "core/queues"],
+    "core/history": PART + ["core/store"],
+    "core/clients": PART + ["core/store", "core/queues", "core/history"],
     "core/reports": PART + ["core/store", "core/locks", "core/leases", "core/queues", "core/cache"],
     "core/node": PURE,
     "common": [],
@@ -40,10 +41,11 @@ BELOW = {
     "fs/locks": MOUNT,
     "fs/queues": MOUNT,
     "fs/status": MOUNT,
+    "fs/history": MOUNT,
     "fs/schedule": [],
     "fs/cache": MOUNT + ["fs/locks", "fs/schedule"],
     "fs/inotify": MOUNT + ["fs/cache", "fs/schedule"],
-    "fs/mount": MOUNT + ["fs/locks", "fs/queues", "fs/status", "fs/cache", "fs/inotify"],
+    "fs/mount": MOUNT + ["fs/locks", "fs/queues", "fs/status", "fs/cache", "fs/history", "fs/inotify"],
     "api/httpd": ["core", "common"],  # also serves the port between nodes, so it is below daemon/
     "daemon/disk": PURE + ["common"],
     "daemon/net": PURE + ["common", "api/httpd", "daemon/disk"],

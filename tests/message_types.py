@@ -25,6 +25,7 @@ REASONS = {
     "measured by its sender, with no fact of a caller: health_test.c": "Health Condition Progress Settings Setting",
     "a server fills it from the requests that it has accepted: token_uses_test.c": "TokenUses TokenUse",
     "made from the state of a backup, and compared with the restored queue: queue_restore.sh": "RestorePart",
+    "a server answers its own front-ends by them too: history_test.c": "HistoryQuestion HistoryAnswer HistoryItem",
     "a handshake, which its receiver checks and does not pass on": "ClientHello channel.Hello channel.Welcome",
     "a part of a handshake: cluster/moves.sh checks the outcome": "channel.Move",
 }

@@ -144,6 +144,7 @@ struct node {
 	struct cluster_leases *cluster_leases;
 	struct queues *queues;
 	struct caches *caches;
+	struct history_ops *history_ops;
 	struct clients *clients;
 	struct news *news;
 	struct reach *reach;

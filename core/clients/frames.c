@@ -159,6 +159,7 @@ static bool is_allowed(struct check *c, const Wire__Frame *f)
 		return may_list(c, f->cache_held);
 	case WIRE__FRAME__BODY_FETCH: /* link.c takes these, and does not pass them on */
 	case WIRE__FRAME__BODY_LOOK:
+	case WIRE__FRAME__BODY_HISTORY_QUESTION:
 	case WIRE__FRAME__BODY_UPLOAD:
 	case WIRE__FRAME__BODY_HEALTH:
 	case WIRE__FRAME__BODY_DENIED:
@@ -192,6 +193,7 @@ static bool is_allowed(struct check *c, const Wire__Frame *f)
 	case WIRE__FRAME__BODY_FEED:
 	case WIRE__FRAME__BODY_FETCHED:
 	case WIRE__FRAME__BODY_LOOKED:
+	case WIRE__FRAME__BODY_HISTORY_ANSWER:
 	case WIRE__FRAME__BODY_UPLOADED:
 	case WIRE__FRAME__BODY_CHUNK_WANT:
 	case WIRE__FRAME__BODY_CHUNK_OFFER:

@@ -7,6 +7,7 @@
 #include "core/clients/internal.h"
 
 #include "core/base/settings.h"
+#include "core/history/history_ops.h"
 #include "core/queues/queues.h"
 #include "core/store/store.h"
 
@@ -76,6 +77,7 @@ static void stop(struct node *n, struct client_link *l)
 	join_end(n, l);
 	feed_end(n, l);
 	fetch_forget(n, l);
+	history_ops_link_ended(n, l->client);
 	uploads_end(n, l);
 	wire_buf_fini(&l->keep_alive);
 	l->state = LINK_CLOSED;
@@ -272,6 +274,12 @@ static void look(struct node *n, const struct client_link *l, Wire__Look *w)
 	queues_answer_look(n, w, send_looked, &(struct asker){n, l});
 }
 
+/* history_reply_fn */
+static void send_history(struct node *n, uint64_t client, Wire__HistoryAnswer *answer)
+{
+	link_send(n, link_find(n, client), WIRE_FRAME(HISTORY_ANSWER, history_answer, answer));
+}
+
 static void receive(struct node *n, struct client_link *l, const Wire__Frame *f)
 {
 	if (l->state == LINK_NEW && f->body_case == WIRE__FRAME__BODY_CLIENT_HELLO) {
@@ -288,6 +296,10 @@ static void receive(struct node *n, struct client_link *l, const Wire__Frame *f)
 		uploads_frame(n, l, f->upload);
 	} else if (l->state != LINK_NEW && f->body_case == WIRE__FRAME__BODY_LOOK) {
 		look(n, l, f->look);
+	} else if (l->state != LINK_NEW && f->body_case == WIRE__FRAME__BODY_HISTORY_QUESTION) {
+		history_ops_serve(n,
+			&(struct history_asker){l->client, l->limited_by, send_history},
+			f->history_question);
 	} else if (l->state != LINK_NEW && f->body_case == WIRE__FRAME__BODY_DENIED) {
 		n->denied(n, l->client, denied_access(f->denied, &(struct access){0}));
 	} else if (l->state != LINK_NEW && f->body_case == WIRE__FRAME__BODY_HEALTH) {

@@ -19,6 +19,7 @@
 #include <errno.h>
 
 #include "core/cache/caches.h"
+#include "core/history/history_ops.h"
 #include "core/node/internal.h"
 #include "core/plant.h"
 #include "core/queues/queues.h"
@@ -155,6 +156,7 @@ static void set_synced(struct node *n)
 	n->own->client.progress_ms = n->now_ms;
 	store_remote_restart(n);
 	queues_server_synced(n);
+	history_ops_server_synced(n);
 }
 
 static void install(struct node *n, struct state *fresh)
@@ -336,6 +338,9 @@ static int receive(struct node *n, const Wire__Frame *f)
 		return 0;
 	case WIRE__FRAME__BODY_LOOKED:
 		queues_looked(n, f->looked);
+		return 0;
+	case WIRE__FRAME__BODY_HISTORY_ANSWER:
+		history_ops_answered(n, f->history_answer);
 		return 0;
 	case WIRE__FRAME__BODY_UPLOADED:
 		upload_answered(n, f->uploaded, node_store_put_done);

@@ -14,6 +14,7 @@
 #include "core/cache/caches.h"
 #include "core/base/settings.h"
 #include "core/clients/clients.h"
+#include "core/history/history_ops.h"
 #include "core/leases/cluster_leases.h"
 #include "core/locks/locks.h"
 #include "core/node/internal.h"
@@ -328,6 +329,8 @@ static void receive(struct node *n, uint64_t from, const Wire__Frame *f)
 	case WIRE__FRAME__BODY_FETCHED:
 	case WIRE__FRAME__BODY_LOOK:
 	case WIRE__FRAME__BODY_LOOKED:
+	case WIRE__FRAME__BODY_HISTORY_QUESTION:
+	case WIRE__FRAME__BODY_HISTORY_ANSWER:
 	case WIRE__FRAME__BODY_UPLOAD:
 	case WIRE__FRAME__BODY_UPLOADED:
 	case WIRE__FRAME__BODY__NOT_SET:
@@ -439,6 +442,7 @@ int node_new(const struct node_options *o, const struct env *env, const struct n
 	cluster_leases_init(n);
 	queues_init(n);
 	caches_init(n);
+	history_ops_init(n);
 	clients_init(n);
 	news_init(n);
 	reach_init(n);
@@ -482,6 +486,7 @@ void node_free(struct node *n)
 	commands_fini(n);
 	locks_fini(n);
 	caches_fini(n);
+	history_ops_fini(n);
 	queues_fini(n);
 	store_fini(n);
 	lease_fini(n);
@@ -609,6 +614,7 @@ void node_flush(struct node *n)
 		again = cluster_leases_turn(n) || again;
 		again = queues_answer(n) || again;
 		again = caches_answer(n) || again;
+		again = history_ops_turn(n) || again;
 		again = submit_has_unsent(n) || (!n->o.client && raft_wants_round(n->raft)) ||
 			again;
 	}

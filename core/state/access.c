@@ -4,6 +4,7 @@
 #include "core/state/internal.h"
 
 #include "core/state/access.h"
+#include "core/state/history/history.h"
 #include "core/state/queues/push_keys.h"
 
 #define NO_NAME ((struct core_name){"", 0})
@@ -459,6 +460,11 @@ static bool may_create(const struct check *c, const Wire__ValueCreate *w)
 	return rights_allow_below(c->rights, &below);
 }
 
+static bool may_use_history(const struct check *c, ProtobufCBinaryData path)
+{
+	return rights_allow(c->rights, history_access(name_of(path), c->lacks));
+}
+
 /* A session keeps a longer TTL that it has got with another token. */
 static bool may_open(const struct check *c, const Wire__SessionOpen *w)
 {
@@ -556,10 +562,15 @@ static bool is_allowed(const struct check *c, const Wire__Command *cmd)
 		return may_write(c, cmd->value_write->file);
 	case WIRE__COMMAND__OP_VALUE_SET_ATTR:
 		return may_write(c, cmd->value_set_attr->file);
+	case WIRE__COMMAND__OP_HISTORY_SET:
+		return may_use_history(c, cmd->history_set->dir);
+	case WIRE__COMMAND__OP_HISTORY_ERASE:
+		return may_use_history(c, cmd->history_erase->path);
 	case WIRE__COMMAND__OP_TOKEN_ADD: /* the leader takes these from members only */
 	case WIRE__COMMAND__OP_TOKEN_REVOKE:
 	case WIRE__COMMAND__OP_BACKUP_SAVED:
 	case WIRE__COMMAND__OP_CLOCK_STEP:
+	case WIRE__COMMAND__OP_HISTORY_SEAL:
 	case WIRE__COMMAND__OP_LEASE_EXPIRE:
 	case WIRE__COMMAND__OP_QUEUE_LEASE:
 	case WIRE__COMMAND__OP__NOT_SET:

@@ -64,6 +64,8 @@ bool command_has_author(const Wire__Command *cmd)
 	case WIRE__COMMAND__OP_VALUE_RENAME:
 	case WIRE__COMMAND__OP_VALUE_SET_ATTR:
 	case WIRE__COMMAND__OP_VALUE_LINK:
+	case WIRE__COMMAND__OP_HISTORY_SET:
+	case WIRE__COMMAND__OP_HISTORY_ERASE:
 		return true; /* also from a release that names no author */
 	case WIRE__COMMAND__OP_VALUE_WRITE:
 		return cmd->value_write->end;
@@ -126,27 +128,4 @@ struct author_text author_text(const struct core_author *a)
 		trace_name(token, a->token, strlen(a->token)), uid, from[0] != '\0' ? " from=" : "",
 		from, a->passed_on ? " passed_on=1" : "");
 	return t;
-}
-
-static void put_text(struct json *j, const char *field, const char *text)
-{
-	if (text[0] != '\0') {
-		json_bytes(j, field, text, strlen(text));
-	}
-}
-
-void author_json(struct json *j, const char *field, const struct core_author *a)
-{
-	json_open(j, field, '{');
-	json_u64(j, "node", a->node);
-	put_text(j, "host", a->host);
-	if (a->has_uid) {
-		json_u64(j, "uid", a->uid);
-	}
-	put_text(j, "token_name", a->token);
-	put_text(j, "from", a->from);
-	if (a->passed_on) {
-		json_bool(j, "passed_on", true);
-	}
-	json_close(j, '}');
 }

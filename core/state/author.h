@@ -1,5 +1,5 @@
 /*
- * author.h - the author of a command, and authors in messages, log lines and JSON.
+ * author.h - the author of a command, and authors in messages and log lines.
  *
  * A member is believed, also about a change that it stores for another machine. A client is
  * believed only about its user: the machine is that of its session, and the token that of its link.
@@ -9,7 +9,7 @@
 
 #include "include/coordfs/author.h"
 #include "include/coordfs/trace.h"
-#include "core/json.h"
+#include "core/author_json.h"
 #include "core/state/state.h"
 
 /* Of the command that is being applied; all zeros if that has no session. Of a ValueWrite with
@@ -34,7 +34,5 @@ struct author_text {
 
 /* For a log line: node, host and token, and the other fields if they are set. */
 struct author_text author_text(const struct core_author *a);
-/* An object with the node, and the other fields if they are set. */
-void author_json(struct json *j, const char *field, const struct core_author *a);
 
 #endif

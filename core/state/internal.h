@@ -33,6 +33,7 @@
  *   value_index.c, value_rare.c  their hash tables; the fields that few values have
  *   data.c      the bytes of a value
  *   value_snapshot.c, value_restore.c
+ *   history/    the past of values: see its internal.h
  *   token.c     the tokens of client mounts and of the HTTP API
  *   access.c    which right each command and each object needs
  *   shares.c    what each token has made
@@ -224,6 +225,7 @@ struct state {
 	struct value *records;   /* utlist by run_prev/run_next: values with a last run */
 	size_t n_values;
 	uint64_t value_bytes; /* of all values and drafts, plus VALUE_OVERHEAD for each value */
+	struct histories *histories; /* owned; NULL: no directory has one */
 
 	/* These describe the command being applied. */
 	const Wire__Command *command; /* borrowed */
@@ -804,6 +806,14 @@ struct queue_cursor {
 	bool done;
 };
 
+/* The position of a snapshot in the histories. */
+struct history_cursor {
+	uint64_t clock_us;  /* at the beginning: later entries are not part of the snapshot */
+	struct history *at; /* borrowed; NULL: all done */
+	uint64_t serial;    /* of its last entry that the cursor has passed */
+	struct frozen_entry *frozen; /* utlist; owned: entries to be written, as they were */
+};
+
 struct state_snapshot {
 	struct state *state; /* borrowed; NULL after the end was written or the state was freed */
 	uint64_t index;
@@ -818,8 +828,9 @@ struct state_snapshot {
 	struct cluster_lease *lease; /* borrowed: the next lease, after the locks; NULL: all done */
 	struct queue_cursor queues;  /* used after the locks */
 	struct value *value; /* borrowed: the next value, after the queues; NULL: all done */
-	struct frozen_value *frozen; /* utlist; owned: values to be written, as they were */
-	struct wire_buf forced;      /* records written ahead of the cursor since the last slice */
+	struct frozen_value *frozen;   /* utlist; owned: values to be written, as they were */
+	struct history_cursor history; /* used after the values */
+	struct wire_buf forced; /* records written ahead of the cursor since the last slice */
 };
 
 /* The mark of a lock, queue or value, or of the state, for this kind of snapshot. */
@@ -889,6 +900,7 @@ void values_drop_session(struct state *s, const struct session *of);
 
 struct value *value_find(const struct state *s, uint64_t file);
 struct value *value_child(const struct state *s, uint64_t dir, struct core_name name);
+tally_name_fn value_name_in_tally;
 /* Add a value without a name. Its number is the largest so far. */
 struct value *value_new(struct state *s, uint64_t file, bool directory);
 /* Give a value a name, which is free, and a place, which is the largest so far. */
@@ -908,6 +920,8 @@ struct value *value_new_further(struct state *s, uint64_t number, uint64_t of);
 /* Add `name` as the newest further name of `v`. */
 void value_add_further(struct value *v, struct value *name);
 void value_stored_told(const struct state *s, const struct stored *what, enum stored_event event);
+/* Is the stored part `what` at piece `i` of the value or its draft? */
+bool value_has_piece(const struct value *v, size_t i, const struct stored *what);
 /* Takes `data`. */
 void value_set_data(struct state *s, struct value *v, struct core_data *data);
 /* Set `changed_unix_ms` before: a time to live counts from then. */
@@ -941,6 +955,17 @@ void value_free_rare(struct value *v);
 
 /* --- value_snapshot.c --------------------------------------------------------------------- */
 
+/* Pieces in one record. Arbitrary: keeps a slice short. */
+#define RECORD_PIECES 16u
+
+struct bytes_record {
+	Wire__SnapValueBytes wire; /* may point into `bytes` */
+	uint8_t bytes[RECORD_PIECES * CORE_DATA_PIECE];
+};
+
+/* Make a record of the next pieces from `*at` on that are not zeros, and advance `*at`. Returns
+ * false if none is left. */
+bool data_next_record(const struct core_data *d, size_t *at, struct bytes_record *ret_record);
 /* Keep the value as it is now for the snapshot. Bytes are shared, not copied. */
 void value_freeze(struct state_snapshot *snap, struct value *v);
 /* Drop all that was kept. */
@@ -952,6 +977,8 @@ bool snapshot_step_values(struct state_snapshot *snap, struct wire_buf *out, boo
 
 int value_restore(struct state *s, const Wire__SnapValue *w);
 int value_restore_bytes(struct state *s, const Wire__SnapValueBytes *w);
+/* Put such a record into `*d`, which has its final size. -EBADMSG, also if `*d` is NULL. */
+int data_restore_record(struct core_data **d, const Wire__SnapValueBytes *w);
 /* At the end of the snapshot, build the tree. Returns false if the values do not form one. */
 bool value_restore_tree(struct state *s);
 

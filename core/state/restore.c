@@ -10,6 +10,7 @@
 #include <errno.h>
 
 #include "include/coordfs/ranges.h"
+#include "core/state/history/internal.h"
 #include "core/state/queues/finished.h"
 #include "core/state/queues/last_run.h"
 #include "core/state/queues/leased.h"
@@ -592,7 +593,8 @@ static int restore_done(struct state_restore *r, const Wire__SnapEnd *w)
 	struct session *of;
 
 	if (!advance(r, RESTORE_DONE) || w->records != r->records || !merge_locks(r) ||
-		!queue_restore_sort(r->state) || !value_restore_tree(r->state)) {
+		!queue_restore_sort(r->state) || !value_restore_tree(r->state) ||
+		!histories_restore_end(r->state)) {
 		return -EBADMSG;
 	}
 	for (struct early_claims *e = r->early_claims; e != NULL; e = e->hh.next) {
@@ -661,6 +663,20 @@ static int restore_record(struct state_restore *r, const Wire__SnapRecord *w)
 	case WIRE__SNAP_RECORD__RECORD_VALUE_BYTES:
 		return advance(r, RESTORE_LOCKS) ? value_restore_bytes(r->state, w->value_bytes)
 						 : -EBADMSG;
+	case WIRE__SNAP_RECORD__RECORD_HISTORY:
+		return advance(r, RESTORE_MEMBERS) && history_restore(r->state, w->history)
+			       ? 0
+			       : -EBADMSG;
+	case WIRE__SNAP_RECORD__RECORD_HISTORY_ENTRY:
+		return advance(r, RESTORE_LOCKS) &&
+				       history_restore_entry(r->state, w->history_entry)
+			       ? 0
+			       : -EBADMSG;
+	case WIRE__SNAP_RECORD__RECORD_HISTORY_BYTES:
+		return advance(r, RESTORE_LOCKS) &&
+				       history_restore_bytes(r->state, w->history_bytes)
+			       ? 0
+			       : -EBADMSG;
 	case WIRE__SNAP_RECORD__RECORD_END:
 		return restore_done(r, w->end);
 	case WIRE__SNAP_RECORD__RECORD__NOT_SET:

@@ -9,6 +9,7 @@
 #include "core/state/internal.h"
 
 #include "core/state/access.h"
+#include "core/state/history/internal.h"
 #include "core/state/queues/push_keys.h"
 
 /* What a skipped object costs of a slice's budget, so that one slice does not walk a long list. */
@@ -298,6 +299,7 @@ void snapshot_orphan(struct state_snapshot *snap)
 		queue_table_forget_removed(snap->state);
 	}
 	snapshot_thaw(snap);
+	histories_thaw(snap);
 	*slot_of(snap->state, snap->thin) = NULL;
 	snap->state = NULL;
 	snap->lock = NULL;
@@ -332,6 +334,7 @@ static struct state_snapshot *begin(struct state *s, bool thin)
 	if (!thin) {
 		tokens_put(snap);
 		push_keys_put(snap);
+		histories_put(snap);
 	}
 	DL_FOREACH (s->sessions, session) {
 		put_session(snap, session, applies_of(s, session, implied));
@@ -400,7 +403,7 @@ static void write_locks(struct state_snapshot *snap, size_t budget_bytes, struct
 /* Of chunks that one slice reads back. Arbitrary: well under a millisecond from the page cache. */
 #define VERIFIED_BYTES (1u << 20)
 
-/* Write leases, queues and values. Returns true when all of them are written. */
+/* Write leases, queues, values and histories. Returns true when all of them are written. */
 static bool write_rest(struct state_snapshot *snap, size_t budget_bytes, struct wire_buf *out)
 {
 	size_t start = out->len;
@@ -412,7 +415,8 @@ static bool write_rest(struct state_snapshot *snap, size_t budget_bytes, struct 
 					    snap->verified_bytes < VERIFIED_BYTES)) {
 		if (!snapshot_step_leases(snap, out, &skipped) &&
 			!snapshot_step_queues(snap, out, &skipped) &&
-			!snapshot_step_values(snap, out, &skipped)) {
+			!snapshot_step_values(snap, out, &skipped) &&
+			!snapshot_step_histories(snap, out, &skipped)) {
 			return true;
 		}
 		skipped_bytes += skipped ? SKIP_BYTES : 0;

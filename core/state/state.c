@@ -9,6 +9,7 @@
 #include "core/state/access.h"
 #include "core/state/author.h"
 #include "core/state/backlog/salvage.h"
+#include "core/state/history/internal.h"
 #include "core/state/queues/finished.h"
 #include "core/state/queues/leased.h"
 #include "core/state/queues/push_keys.h"
@@ -95,7 +96,7 @@ bool state_free_some(struct state *s, size_t locks)
 	HASH_CLEAR(hh, s->sessions_by_id);
 	free_locks(s, locks);
 	if (s->locks != NULL || !cluster_leases_free_some(s, locks) ||
-		!value_table_free_some(s, locks)) {
+		!histories_free_some(s, locks) || !value_table_free_some(s, locks)) {
 		return false;
 	}
 	queue_table_fini(s);
@@ -206,6 +207,10 @@ enum status command_carry_out(
 	case WIRE__COMMAND__OP_VALUE_SET_ATTR:
 	case WIRE__COMMAND__OP_VALUE_LINK:
 		return value_apply(s, of, cmd, ret_token);
+	case WIRE__COMMAND__OP_HISTORY_SET:
+	case WIRE__COMMAND__OP_HISTORY_ERASE:
+	case WIRE__COMMAND__OP_HISTORY_SEAL:
+		return history_apply(s, cmd, ret_token);
 	case WIRE__COMMAND__OP_TOKEN_ADD:
 	case WIRE__COMMAND__OP_TOKEN_REVOKE:
 		return token_apply(s, of, cmd);
@@ -325,6 +330,9 @@ void command_apply(struct state *s, uint64_t index, const Wire__Command *cmd)
 	}
 	s->n_granted = 0;
 	s->n_pushed = 0;
+	if (s->histories != NULL) {
+		histories_expire(s);
+	}
 	if (cmd->op_case == WIRE__COMMAND__OP_SESSION_OPEN) {
 		apply_open(s, cmd);
 	} else if (cmd->op_case == WIRE__COMMAND__OP_SESSION_END) {
@@ -371,7 +379,11 @@ static bool gives_back(const Wire__Command *cmd)
 	case WIRE__COMMAND__OP_CLOCK_STEP:
 	case WIRE__COMMAND__OP_LEASE_END:
 	case WIRE__COMMAND__OP_LEASE_EXPIRE:
+	case WIRE__COMMAND__OP_HISTORY_ERASE:
+	case WIRE__COMMAND__OP_HISTORY_SEAL: /* the past must be readable while a disk is full */
 		return true;
+	case WIRE__COMMAND__OP_HISTORY_SET:
+		return cmd->history_set->keep_ms == 0;
 	case WIRE__COMMAND__OP_LEASE_RENEW:
 		return !cmd->lease_renew->create;
 	case WIRE__COMMAND__OP_QUEUE_PUSH:
@@ -415,6 +427,7 @@ static struct state_origin origin_of(const Wire__Command *cmd)
 			cmd->op_case == WIRE__COMMAND__OP_TOKEN_REVOKE ||
 			cmd->op_case == WIRE__COMMAND__OP_BACKUP_SAVED ||
 			cmd->op_case == WIRE__COMMAND__OP_CLOCK_STEP ||
+			cmd->op_case == WIRE__COMMAND__OP_HISTORY_SEAL ||
 			cmd->op_case == WIRE__COMMAND__OP_QUEUE_LEASE ||
 			(cmd->op_case == WIRE__COMMAND__OP_QUEUE_PUSH &&
 				cmd->queue_push->restore != NULL) ||

@@ -470,9 +470,10 @@ void core_task_to_wire(const struct core_task *from, Wire__Task *ret_wire);
  * all members and sessions: one per node or client.
  *
  * Format: records of a 4-byte little-endian length and a packed SnapRecord. First SnapHeader,
- * SnapMembers, SnapSessions and SnapOutcomes; then SnapLeases, SnapLocks, SnapQueues, SnapMessages,
- * SnapValues and SnapValueBytes in any order; then SnapEnd. A lock with many claims takes several
- * records; locks follow their leases, messages their queue, and bytes, in pieces, their value.
+ * SnapMembers, SnapHistories, SnapSessions and SnapOutcomes; then SnapLeases, SnapLocks,
+ * SnapQueues, SnapMessages, SnapValues, SnapHistoryEntries and SnapValueBytes in any order; then
+ * SnapEnd. A lock with many claims takes several records; locks follow their leases, messages their
+ * queue, and bytes, in pieces, their value or entry.
  */
 struct state_snapshot;
 

@@ -109,3 +109,48 @@ uint64_t tally_under(const struct tally *root, struct core_name prefix, tally_na
 {
 	return bytes_before(root, prefix, 1, name_of) - bytes_before(root, prefix, 0, name_of);
 }
+
+int tally_order(struct core_name a, struct core_name b)
+{
+	const int order = compare(a, b);
+
+	return order == 0 && a.len > b.len ? 1 : order;
+}
+
+const struct tally *tally_find(
+	const struct tally *root, struct core_name name, tally_name_fn *name_of)
+{
+	int order;
+
+	while (root != NULL && (order = tally_order(name_of(root), name)) != 0) {
+		root = root->child[order < 0];
+	}
+	return root;
+}
+
+const struct tally *tally_after(
+	const struct tally *root, struct core_name name, tally_name_fn *name_of)
+{
+	const struct tally *first = NULL;
+
+	while (root != NULL) {
+		const bool behind = name.len == 0 || tally_order(name_of(root), name) > 0;
+
+		first = behind ? root : first;
+		root = root->child[!behind];
+	}
+	return first;
+}
+
+const struct tally *tally_next(const struct tally *t)
+{
+	if (t->child[1] == NULL) {
+		while (t->parent != NULL && t->parent->child[1] == t) {
+			t = t->parent;
+		}
+		return t->parent;
+	}
+	for (t = t->child[1]; t->child[0] != NULL; t = t->child[0]) {
+	}
+	return t;
+}

@@ -28,6 +28,16 @@ void tally_add(struct tally *t, int64_t bytes);
 /* The bytes of all objects whose names begin with `prefix`. */
 uint64_t tally_under(const struct tally *root, struct core_name prefix, tally_name_fn *name_of);
 
+/* The order of names, as memcmp() gives it. */
+int tally_order(struct core_name a, struct core_name b);
+/* The object with this name; the first one behind this name, which may be empty; and the one behind
+ * `t`. NULL: there is none. */
+const struct tally *tally_find(
+	const struct tally *root, struct core_name name, tally_name_fn *name_of);
+const struct tally *tally_after(
+	const struct tally *root, struct core_name name, tally_name_fn *name_of);
+const struct tally *tally_next(const struct tally *t);
+
 static inline uint64_t tally_total(const struct tally *root)
 {
 	return root != NULL ? root->sum : 0;

@@ -9,7 +9,7 @@
  *     +--------------+-- session lost, --+
  *                        state replaced
  *
- * First, each thing that a message or a piece of a value refers to gets a mark; until the sweep
+ * First, each thing that a message, a value or a history refers to gets a mark; until the sweep
  * ends, so does each that is pushed, written, or moved to the dead letters. Then the store lists
  * what it has. This node drops the objects that it owns and that have no mark, unless a
  * command on its way refers to them. That is safe: whatever the state has referred to since the
@@ -24,6 +24,7 @@
 
 #include "core/store/internal.h"
 #include "core/plant.h"
+#include "core/state/history/history.h"
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
@@ -87,6 +88,9 @@ static void begin(struct node *n)
 		depth += q->messages.depth;
 	}
 	depth += state_n_values(n->state) + state_value_bytes(n->state) / CORE_DATA_PIECE;
+	for (const struct history *h = state_histories(n->state); h != NULL; h = h->hh.next) {
+		depth += h->setting.entries;
+	}
 	w->n_marks = MAX(depth * MARK_BITS / 64, MARKS_MIN);
 	w->marks = xcalloc(w->n_marks, sizeof *w->marks);
 	w->seed = node_draw(n);
@@ -219,6 +223,9 @@ void sweep_tick(struct node *n)
 	if (w->step == SWEEP_RESTS && n->now_ms >= w->due_ms) {
 		begin(n);
 	} else if (w->step == SWEEP_MARKS && !mark_some(n) && !mark_values(n)) {
+		/* Last and at once: until now, pieces could move from unmarked values into entries.
+		 */
+		state_history_stored(n->state, mark_piece, n);
 		w->step = SWEEP_LISTS;
 		ask(n, true);
 	} else if (w->step == SWEEP_LISTS && n->now_ms >= w->listed_ms + ANSWER_MS) {

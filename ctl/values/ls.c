@@ -5,9 +5,9 @@
  * collected and sorted before they are printed.
  */
 #include <stdio.h>
-#include <unistr.h>
 
 #include "ctl/ctl.h"
+#include "ctl/history/past.h"
 #include "ctl/http/pages.h"
 #include "ctl/table.h"
 
@@ -42,19 +42,19 @@ static void directory_fini(struct directory *d)
 	free(d->key);
 }
 
-/* Replace each character by the byte with its number. */
-static void restore_bytes(char *name)
+/* "DIR/NAME", or one of the two if the other is "". The caller frees it. */
+static char *joined(const char *dir, const char *name)
 {
-	const uint8_t *from = (const uint8_t *)name;
-	ucs4_t character;
+	const size_t size = strlen(dir) + strlen(name) + sizeof "/";
+	char *path = xmalloc(size);
 
-	while ((from = u8_next(&character, from)) != NULL) {
-		*name++ = (char)character;
-	}
-	*name = '\0';
+	(void)snprintf(
+		path, size, "%s%s%s", dir, dir[0] != '\0' && name[0] != '\0' ? "/" : "", name);
+	return path;
 }
 
-static void add_page(struct directory *d, const cJSON *page)
+/* `below`: the path of the page's directory from the listed one on. */
+static void add_page(struct directory *d, const cJSON *page, const char *below)
 {
 	const cJSON *rows = cJSON_GetObjectItemCaseSensitive(page, "entries");
 	const size_t room = d->n + (size_t)cJSON_GetArraySize(rows) + 1;
@@ -67,12 +67,13 @@ static void add_page(struct directory *d, const cJSON *page)
 	cJSON_ArrayForEach(row, rows)
 	{
 		struct entry *e = &d->entries[d->n++];
+		CLEANUP(freep) char *name = xstrdup(ctl_text(row, "name"));
 
-		e->name = xstrdup(ctl_text(row, "name"));
 		e->not_utf8 = ctl_is(row, "not_utf8");
 		if (e->not_utf8) {
-			restore_bytes(e->name);
+			table_restore_bytes(name);
 		}
+		e->name = joined(below, name);
 		(void)snprintf(e->type, sizeof e->type, "%s", ctl_text(row, "type"));
 		(void)snprintf(e->version, sizeof e->version, "%s", ctl_text(row, "version"));
 	}
@@ -83,36 +84,76 @@ static int by_name(const void *a, const void *b)
 	return strcmp(((const struct entry *)a)->name, ((const struct entry *)b)->name);
 }
 
-/* Fetch and sort the entries. Returns CTL_NO if there is no such directory, and CTL_FAILED after it
- * has printed another refusal, with the user's `word`. */
-static int fetch(struct client *c, struct directory *d, bool recursive, const char *word)
-{
-	CLEANUP(pages_fini)
-	struct pages p = {c, {.body = body_with("key", d->key[0] != '\0' ? d->key : NULL)}};
-
-	(void)cJSON_AddBoolToObject(p.call.body, "recursive", recursive);
-	while (pages_next(&p)) {
-		client_need_status(c, &p.page);
-		if (answer_says(&p.page, "not_found")) {
-			return CTL_NO;
-		}
-		if (p.page.status != 200) {
-			(void)fflush(stdout); /* keeps the output in order */
-			(void)fprintf(stderr, "coordctl: %s: %s\n", word, answer_message(&p.page));
-			return CTL_FAILED;
-		}
-		add_page(d, p.page.json);
-	}
-	qsort(d->entries, d->n, sizeof *d->entries, by_name);
-	return CTL_OK;
-}
-
-/* --- printing -------------------------------------------------------------------------- */
-
 static bool is_directory(const struct entry *e)
 {
 	return strcmp(e->type, "directory") == 0;
 }
+
+/* Returns CTL_NO if there is no such directory, and CTL_FAILED after it has printed another
+ * refusal, with the user's `word`. */
+static int status_of(const struct answer *page, const char *word)
+{
+	if (page->status == 200) {
+		return CTL_OK;
+	}
+	if (answer_says(page, "not_found")) {
+		return CTL_NO;
+	}
+	(void)fflush(stdout); /* keeps the output in order */
+	(void)fprintf(stderr, "coordctl: %s: %s\n", word, answer_message(page));
+	return CTL_FAILED;
+}
+
+static int fetch_present(struct client *c, struct directory *d, bool recursive, const char *word)
+{
+	CLEANUP(pages_fini)
+	struct pages p = {c, {.body = body_with("key", d->key[0] != '\0' ? d->key : NULL)}};
+	int status = CTL_OK;
+
+	(void)cJSON_AddBoolToObject(p.call.body, "recursive", recursive);
+	while (status == CTL_OK && pages_next(&p)) {
+		client_need_status(c, &p.page);
+		status = status_of(&p.page, word);
+		add_page(d, p.page.json, "");
+	}
+	return status;
+}
+
+/* Add the names that the directory `below` the listed one had at --at. As in the present, a
+ * directory below that the user may not list shows nothing. */
+static int fetch_past(const struct ctl *ctl, struct client *c, struct directory *d,
+	const char *below, const char *word)
+{
+	CLEANUP(freep) char *key = joined(d->key, below);
+	CLEANUP(answer_fini) struct answer page = {0};
+
+	while (past_next_page(c, key, past_moment(ctl->at), &page)) {
+		add_page(d, page.json, below);
+	}
+	if (below[0] != '\0' && answer_says(&page, "forbidden")) {
+		return CTL_OK;
+	}
+	return answer_says(&page, "not_dir") ? CTL_NO : status_of(&page, word);
+}
+
+/* Fetch and sort the entries. Returns as status_of(). HTTP cannot name a directory that is not
+ * UTF-8, so its past is not listed. */
+static int fetch(const struct ctl *ctl, struct client *c, struct directory *d, bool recursive,
+	const char *word)
+{
+	int status = ctl->at != NULL ? fetch_past(ctl, c, d, "", word)
+				     : fetch_present(c, d, recursive, word);
+
+	for (size_t i = 0; ctl->at != NULL && recursive && status == CTL_OK && i < d->n; i++) {
+		if (is_directory(&d->entries[i]) && !d->entries[i].not_utf8) {
+			status = fetch_past(ctl, c, d, d->entries[i].name, word);
+		}
+	}
+	qsort(d->entries, d->n, sizeof *d->entries, by_name);
+	return status;
+}
+
+/* --- printing -------------------------------------------------------------------------- */
 
 static bool is_repeated(const struct directory *d, size_t i)
 {
@@ -136,8 +177,11 @@ static void print_entry(const struct ctl *ctl, const char *dir, const struct ent
 	(void)snprintf(key + strlen(key), size - strlen(key), "%s", mark);
 	shown = table_text(key + skipped, !ctl->json);
 	if (ctl->json) {
-		(void)printf("{\"key\":%s,\"type\":\"%s\",\"version\":\"%s\"%s}\n", shown, e->type,
-			e->version, e->not_utf8 ? ",\"not_utf8\":true" : "");
+		(void)printf("{\"key\":%s,\"type\":\"%s\"", shown, e->type);
+		if (ctl->at == NULL) {
+			(void)printf(",\"version\":\"%s\"", e->version);
+		}
+		(void)printf("%s}\n", e->not_utf8 ? ",\"not_utf8\":true" : "");
 	} else {
 		(void)puts(shown);
 	}
@@ -151,7 +195,7 @@ static int list_directory(
 	const bool several = ctl->operands[0] != NULL && ctl->operands[1] != NULL;
 	const bool whole_keys = ctl->json || ctl->recursive || several;
 	CLEANUP(directory_fini) struct directory d = {.key = xstrdup(key)};
-	const int status = fetch(c, &d, ctl->recursive, word);
+	const int status = fetch(ctl, c, &d, ctl->recursive, word);
 
 	for (size_t i = 0; status == CTL_OK && i < d.n; i++) {
 		if (!is_repeated(&d, i)) {
@@ -172,7 +216,7 @@ static int list_matches(const struct ctl *ctl, struct client *c, const char *key
 	int status;
 
 	d.key[slash != NULL ? slash - key : 0] = '\0';
-	status = fetch(c, &d, ctl->prefix, word);
+	status = fetch(ctl, c, &d, ctl->prefix, word);
 	if (status != CTL_OK) {
 		return status;
 	}
@@ -209,8 +253,8 @@ static int list(const struct ctl *ctl, struct client *c, const char *word)
 	if (status == CTL_NO) {
 		(void)fflush(stdout); /* keeps the output in order */
 		(void)fprintf(stderr,
-			"coordctl: %s: there is no value or directory of that name in cache/\n",
-			named);
+			"coordctl: %s: there %s no value or directory of that name in cache/\n",
+			named, ctl->at != NULL ? "was" : "is");
 	}
 	return status;
 }

@@ -6,6 +6,7 @@
 
 #include "common/base64.h"
 #include "ctl/ctl.h"
+#include "ctl/history/past.h"
 #include "ctl/http/client.h"
 #include "ctl/locks/record.h"
 
@@ -74,6 +75,13 @@ int ctl_get(const struct ctl *ctl)
 {
 	cJSON *body = body_with("key", ctl_key(ctl));
 
+	if (ctl->at != NULL && ctl->print_version) {
+		ctl_usage("a history has no versions: give either --at or --print-version");
+	}
+	if (ctl->at != NULL) {
+		return ask(ctl, ctl->socket, "/history/read",
+			body_add(body, "at", past_moment(ctl->at)));
+	}
 	(void)cJSON_AddTrueToObject(body, "follow");
 	return ask(ctl, ctl->socket, "/cache/read", body);
 }

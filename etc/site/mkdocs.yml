@@ -51,6 +51,7 @@ nav:
       - Languages: docs/reference/languages.md
       - Existing programs: docs/reference/programs.md
       - docs/reference/cron.md
+      - docs/reference/history.md
       - docs/reference/guesses.md
       - docs/reference/status.md
       - docs/reference/problems.md

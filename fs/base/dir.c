@@ -70,22 +70,34 @@ void dir_snapshot_add(struct dir_snapshot *l, const char *name, uint64_t st_ino,
 	l->used += fuse_add_direntry(l->req, l->buf + l->used, need, name, &st, (off_t)l->n);
 }
 
-void dir_snapshot_read(struct fs *fs, fuse_req_t req, struct inode *dir, struct dir_snapshot *l,
-	size_t size, off_t off)
+bool dir_snapshot_begins(struct dir_snapshot *l, fuse_req_t req, const struct inode *dir, off_t off)
 {
-	size_t start;
-
-	if (off == 0 || l->n == 0) {
-		l->req = req;
-		l->tid = (uint32_t)fuse_req_ctx(req)->pid;
-		l->used = l->n = 0;
-		dir_snapshot_add(l, ".", dir->st_ino, S_IFDIR);
-		dir->ops->list(fs, dir, l);
+	if (off != 0 && l->n > 0) {
+		return false;
 	}
-	start = (uint64_t)off < l->n ? l->starts[off] : l->used;
+	l->req = req;
+	l->tid = (uint32_t)fuse_req_ctx(req)->pid;
+	l->used = l->n = 0;
+	dir_snapshot_add(l, ".", dir->st_ino, S_IFDIR);
+	return true;
+}
+
+void dir_snapshot_reply(const struct dir_snapshot *l, fuse_req_t req, size_t size, off_t off)
+{
+	const size_t start = (uint64_t)off < l->n ? l->starts[off] : l->used;
+
 	/* The kernel leaves out an entry that is cut off, and asks for it next. */
 	(void)fuse_reply_buf(
 		req, l->buf + start, MIN(size, l->used - start)); /* the caller may be gone */
+}
+
+void dir_snapshot_read(struct fs *fs, fuse_req_t req, struct inode *dir, struct dir_snapshot *l,
+	size_t size, off_t off)
+{
+	if (dir_snapshot_begins(l, req, dir, off)) {
+		dir->ops->list(fs, dir, l);
+	}
+	dir_snapshot_reply(l, req, size, off);
 }
 
 struct dir_snapshot *dir_snapshot_new(struct fs *fs, const struct inode *dir)

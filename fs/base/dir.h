@@ -83,7 +83,13 @@ struct dir_snapshot {
 };
 
 void dir_snapshot_add(struct dir_snapshot *l, const char *name, uint64_t st_ino, mode_t type);
-/* Answers a READDIR. */
+/* Empties the snapshot but for ".", if a READDIR at `off` begins the listing. Returns whether so.
+ */
+bool dir_snapshot_begins(
+	struct dir_snapshot *l, fuse_req_t req, const struct inode *dir, off_t off);
+/* Answers a READDIR from a complete snapshot. */
+void dir_snapshot_reply(const struct dir_snapshot *l, fuse_req_t req, size_t size, off_t off);
+/* Both, with the names of inode_ops.list. */
 void dir_snapshot_read(struct fs *fs, fuse_req_t req, struct inode *dir, struct dir_snapshot *l,
 	size_t size, off_t off);
 struct dir_snapshot *dir_snapshot_new(struct fs *fs, const struct inode *dir);

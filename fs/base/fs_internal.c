@@ -19,6 +19,7 @@ void fs_free(struct fs *fs)
 	free(fs->queue_state);
 	free(fs->cached_state);
 	free(fs->report_state);
+	free(fs->history_state);
 	free(fs->dentries);
 	free(fs->inotify);
 	free(fs->schedule);

@@ -7,8 +7,8 @@
  *   mount/        the mount and its requests
  *     | rooms.h
  *     v
- *   queues/  status/  inotify/ --> cache/ --> locks/
- *     |                  +-----------+--> schedule/   the calls of inotify/, without I/O
+ *   queues/  status/  history/  inotify/ --> cache/ --> locks/
+ *     |                            +-----------+--> schedule/   the calls of inotify/, no I/O
  *     v
  *   takeover/     the journal and the guard
  *     |
@@ -57,13 +57,14 @@ struct fs {
 	struct inode cache;
 	struct fixed_dir status;
 
-	struct lock_state *lock_state;     /* owned; locks/locks.h */
-	struct queue_state *queue_state;   /* owned; queues/queue.h */
-	struct cached_state *cached_state; /* owned; cache/cache.h */
-	struct report_state *report_state; /* owned; status/report.h */
-	struct dentries *dentries;         /* owned; mount/dentries.c */
-	struct inotify *inotify;           /* owned; inotify/internal.h */
-	struct schedule *schedule;         /* owned; schedule/schedule.h */
+	struct lock_state *lock_state;       /* owned; locks/locks.h */
+	struct queue_state *queue_state;     /* owned; queues/queue.h */
+	struct cached_state *cached_state;   /* owned; cache/cache.h */
+	struct report_state *report_state;   /* owned; status/report.h */
+	struct history_state *history_state; /* owned; history/history.h */
+	struct dentries *dentries;           /* owned; mount/dentries.c */
+	struct inotify *inotify;             /* owned; inotify/internal.h */
+	struct schedule *schedule;           /* owned; schedule/schedule.h */
 
 	/* cache/ holds new values back from other nodes. locks/ calls `lock_waits` when a thread
 	 * waits for a lock or is refused one, because the holder may wait for such a value. */

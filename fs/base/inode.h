@@ -32,6 +32,10 @@ struct inode_ops {
 	/* Used instead of `readdir`: adds ".." and all names to a snapshot, which the open
 	 * description keeps. */
 	void (*list)(struct fs *fs, struct inode *dir, struct dir_snapshot *l);
+	/* Used instead of both if the names are not in memory: fills the snapshot when it is to
+	 * begin, and answers from it. */
+	void (*list_later)(struct fs *fs, fuse_req_t req, struct inode *dir, struct dir_snapshot *l,
+		size_t size, off_t off);
 	void (*create)(struct fs *fs, fuse_req_t req, struct inode *dir, const char *name,
 		mode_t mode, struct fuse_file_info *fi);
 	void (*mkdir)(

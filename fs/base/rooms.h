@@ -1,5 +1,5 @@
 /*
- * rooms.h - what the mount asks of the folders locks/, queues/, cache/ and status/.
+ * rooms.h - what the mount asks of the folders locks/, queues/, cache/, history/ and status/.
  *
  * fs_X_open() makes the folder's state and fills in its callbacks in `l`. fs_X_shutdown()
  * is called when the mount ends: it answers all requests that still wait, frees everything but the
@@ -16,6 +16,10 @@ void fs_queues_open(struct fs *fs, struct core_listener *l);
 void fs_queues_shutdown(struct fs *fs);
 void fs_cache_open(struct fs *fs, struct core_listener *l);
 void fs_cache_shutdown(struct fs *fs);
+void fs_history_open(struct fs *fs);
+void fs_history_shutdown(struct fs *fs);
+/* Answers the lookup if the name in the top directory is "history", which is not listed there. */
+bool fs_history_takes_lookup(struct fs *fs, fuse_req_t req, const char *name);
 /* Also fills in fs->status. */
 void fs_reports_open(struct fs *fs);
 void fs_reports_shutdown(struct fs *fs);
@@ -32,6 +36,7 @@ void fs_queues_save(struct fs *fs);
 const char *fs_cache_drain_obstacle(struct fs *fs);
 void fs_cache_save(struct fs *fs, bool drained);
 void fs_reports_save(struct fs *fs, bool drained);
+void fs_history_save(struct fs *fs);
 void fs_queues_taken_over(struct fs *fs);
 void fs_cache_taken_over(struct fs *fs, bool drained);
 

@@ -57,7 +57,8 @@ static void on_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
 	expect_more(req);
 	if (parent == INO_ROOT && (notifier_takes_lookup(&fs_of(req)->notifier, req, name) ||
-					  late_size_takes_lookup(fs_of(req), req, name))) {
+					  late_size_takes_lookup(fs_of(req), req, name) ||
+					  fs_history_takes_lookup(fs_of(req), req, name))) {
 		return;
 	}
 	took_begin(fs_of(req), req, TOOK_NAME);
@@ -66,6 +67,11 @@ static void on_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 
 static void read_dir(struct fs *fs, const struct catch_up_call *call)
 {
+	if (call->snapshot != NULL && call->dir->ops->list_later != NULL) {
+		call->dir->ops->list_later(
+			fs, call->req, call->dir, call->snapshot, call->size, call->off);
+		return;
+	}
 	if (call->snapshot != NULL) {
 		dir_snapshot_read(fs, call->req, call->dir, call->snapshot, call->size, call->off);
 		return;
@@ -214,7 +220,7 @@ static void on_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 {
 	struct fs *fs = fs_of(req);
 	struct inode *inode = inode_of(fs, ino);
-	struct dir_snapshot *l;
+	struct dir_snapshot *l = NULL;
 	uint32_t tid = (uint32_t)fuse_req_ctx(req)->pid;
 	int bad = inode->ops->opendir_errno == NULL ? 0 : inode->ops->opendir_errno(fi->flags, tid);
 
@@ -222,7 +228,9 @@ static void on_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 		(void)fuse_reply_err(req, bad); /* nothing was opened */
 		return;
 	}
-	l = inode->ops->list != NULL ? dir_snapshot_new(fs, inode) : NULL;
+	if (inode->ops->list != NULL || inode->ops->list_later != NULL) {
+		l = dir_snapshot_new(fs, inode);
+	}
 	fi->fh = l != NULL ? l->id : 0;
 	if (fuse_reply_open(req, fi) != 0) {
 		dir_snapshot_free(fs, l); /* interrupted: no RELEASEDIR will come */

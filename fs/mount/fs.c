@@ -143,6 +143,7 @@ static void end_serving(struct fs *fs)
 	fs_inotify_shutdown(fs);
 	fs_cache_shutdown(fs);
 	fs_reports_shutdown(fs);
+	fs_history_shutdown(fs);
 	fs_queues_shutdown(fs);
 	while (fs->snapshots != NULL) {
 		dir_snapshot_free(fs, fs->snapshots);
@@ -266,6 +267,7 @@ static int start_serving(struct fs *fs, struct core_listener *l)
 	fs_cache_open(fs, l);
 	fs_inotify_open(fs, l);
 	fs_reports_open(fs);
+	fs_history_open(fs);
 	l->taken_over = on_taken_over;
 	rc = dentries_open(fs);
 	if (rc == 0) {

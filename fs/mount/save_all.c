@@ -58,6 +58,7 @@ void fs_save(struct fs *fs, bool drained)
 	fs_queues_save(fs);
 	fs_cache_save(fs, drained);
 	fs_reports_save(fs, drained);
+	fs_history_save(fs);
 	dentries_save(fs);
 	for (const struct pending_request *a = fs->pending.waiting; a != NULL; a = a->hh.next) {
 		save_pending(fs, a);
@@ -146,6 +147,8 @@ static int read_record(struct fs *fs, const Saved__Record *r)
 		return load_report_text(fs, r->report_text);
 	case SAVED__RECORD__RECORD_EVENT_STREAM:
 		return load_event_stream(fs, r->event_stream);
+	case SAVED__RECORD__RECORD_HISTORY_INODE:
+		return load_history_inode(fs, r->history_inode);
 	case SAVED__RECORD__RECORD__NOT_SET:
 	case _SAVED__RECORD__RECORD__CASE_IS_INT_SIZE:
 		break; /* of a newer release */

@@ -77,5 +77,6 @@ int load_value_handle(struct fs *fs, const Saved__ValueHandle *w);
 int load_report_inode(struct fs *fs, const Saved__ReportInode *w);
 int load_report_text(struct fs *fs, const Saved__ReportText *w);
 int load_event_stream(struct fs *fs, const Saved__EventStream *w);
+int load_history_inode(struct fs *fs, const Saved__HistoryInode *w);
 
 #endif

@@ -5,6 +5,7 @@
  */
 #include "tests/fuzz/fuzz.h"
 
+#include "include/coordfs/history/moment.h"
 #include "include/coordfs/ranges.h"
 #include "include/coordfs/util.h"
 
@@ -31,6 +32,17 @@ static void check(const struct quantity *q, const char *text, const struct time_
 	ASSERT(again == value);
 }
 
+static void check_moment(const char *text)
+{
+	const struct time_context context = {0};
+	uint64_t us, again;
+
+	if (moment_parse(text, &context, &us, NULL)) {
+		ASSERT(moment_parse(moment_print(us, 0).text, &context, &again, NULL));
+		ASSERT(again == us);
+	}
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	static const struct quantity all[] = {RANGE_ID, RANGE_FLAG, RANGE_VALUE_TTL, RANGE_AT,
@@ -44,6 +56,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		check(&all[i], text, &(struct time_context){0});
 		check(&all[i], text, &(struct time_context){UINT64_C(1896069600000), zone_at});
 	}
+	check_moment(text);
 	free(text);
 	return 0;
 }

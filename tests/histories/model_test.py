@@ -131,6 +131,10 @@ WRONG = {
     "appends_stay_in_order": [call("append", 1, value="a"), call("append", 2, value="b"),
                               call("whole_log", 9, words=["b", "a"])],
     "a_counter_repeats_no_number": [call("add", 1, number=2), call("add", 2, number=1)],
+    "a_past_moment_has_the_tree_of_that_time": [call("kept_change", 1, name="w", tree={"": [0o750, None]}),
+                                                call("past_read", 3, moment=2, at=2, trees={})],
+    "a_past_moment_never_changes": [call("past_read", 3, moment=2, trees={}),
+                                    call("past_read", 4, moment=2, trees={"w": {}})],
     "a_watcher_keeps_a_true_mirror": [call("mirror", 1, differences=[["name", "old", "new"]], after_listing=[])],
 }
 # Wrong histories with a fault or an error that excuses less than it may seem to.

@@ -6,6 +6,7 @@
  * summed.
  */
 #include "core/state/internal.h"
+#include "core/state/history/history.h"
 #include "core/state/queues/finished.h"
 #include "core/state/queues/last_run.h"
 #include "core/state/queues/leased.h"
@@ -300,6 +301,41 @@ static void add_value(uint64_t *h, const struct value *v, bool thin)
 	}
 }
 
+static void add_history_entry(uint64_t *h, const struct history_entry *e)
+{
+	const struct history_stat *was = &e->was;
+	const uint64_t words[] = {e->serial, e->time_us, e->steady_ms, e->change, e->type, e->size,
+		was->type, was->mode, was->uid, was->gid, was->links, was->erased, was->file,
+		was->size, was->mtime_ns, e->author.node, e->author.has_uid, e->author.uid,
+		e->author.passed_on};
+
+	add_bytes(h, words, sizeof words);
+	add_bytes(h, e->author.host, strlen(e->author.host));
+	add_bytes(h, e->author.token, strlen(e->author.token));
+	add_bytes(h, e->author.from, strlen(e->author.from));
+	for (const struct history_name *name = e->name; name != NULL; name = name->parent) {
+		add_bytes(h, name->bytes, name->len);
+	}
+	if (e->data != NULL) {
+		add_data(h, e->data);
+	}
+}
+
+static void add_histories(uint64_t *h, const struct state *s)
+{
+	for (const struct history *of = state_histories(s); of != NULL; of = of->hh.next) {
+		const struct history_setting *set = &of->setting;
+		const uint64_t words[] = {state_history_clock(s), of->next_serial, set->owner,
+			set->keep_ms, set->max_bytes, set->max_entries, set->since_us};
+
+		add_bytes(h, words, sizeof words);
+		add_bytes(h, set->dir.bytes, set->dir.len);
+		for (size_t i = 0; i < of->entries.n; i++) {
+			add_history_entry(h, history_ring_at(&of->entries, i));
+		}
+	}
+}
+
 /* What a client need not know of a session. */
 static void add_requests(uint64_t *h, const struct session *session)
 {
@@ -453,6 +489,7 @@ static uint64_t digest(const struct state *s, bool thin)
 	}
 	if (!thin) {
 		add_push_keys(&h, s);
+		add_histories(&h, s);
 	}
 	add(&h, s->queues_created);
 	add(&h, s->store_bytes);

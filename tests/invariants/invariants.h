@@ -25,12 +25,13 @@ uint64_t state_thin_digest(const struct state *s);
 /* Assert every invariant of core/state/. O(everything). */
 void state_check(const struct state *s);
 /* Parts of state_check(): a lock in the table; the messages of a queue; all queues, whose number is
- * returned; the bytes of a value; all values. */
+ * returned; the bytes of a value; all values; all histories. */
 void lock_check(const struct lock *l);
 void messages_check(const struct messages *m);
 size_t queue_table_check(const struct state *s);
 void data_check(const struct core_data *d);
 void value_table_check(const struct state *s);
+void histories_check(const struct state *s);
 
 /* Assert what is always true between turns: of delegations, and queues_check(). */
 void node_check(const struct node *n);

@@ -396,6 +396,7 @@ void state_check(const struct state *s)
 	}
 	ASSERT(queue_table_check(s) == s->n_queues);
 	value_table_check(s);
+	histories_check(s);
 	DL_FOREACH (s->locks, l) {
 		n_delegated -= l->delegate != NULL;
 	}

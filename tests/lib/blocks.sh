@@ -44,6 +44,20 @@ run() {
 	at "$1" env "${@:3}" bash -e -c "$text"
 }
 
+# next_moment MACHINE: prints the next whole second, once the history has it.
+next_moment() {
+	local moment=$(($(date +%s) + 1))
+	wait_until 5 at "$1" ls "/mnt/coord/history/@$moment" >/dev/null
+	echo "$moment"
+}
+
+# run_with_moment MACHINE NAME MOMENT: the block goes back by an hour, which no test lasts. Its diff may find differences.
+run_with_moment() {
+	local text
+	text=$(block "$2")
+	at "$1" bash -c "${text/1 hour ago/@$3}"
+}
+
 # run_said MACHINE PAGE COMMAND
 run_said() {
 	local text

@@ -11,6 +11,7 @@ sim_sources = files(
   'ephemeral.c',
   'families.c',
   'heal.c',
+  'historians.c',
   'holds.c',
   'jobs.c',
   'jobs_batches.c',
@@ -48,7 +49,7 @@ sim_sources = files(
   'wall_clocks.c',
   'watch.c',
   'world.c',
-) + io_lanes + lock_model + journal_model + invariants_sources
+) + io_lanes + lock_model + history_model + journal_model + invariants_sources
 sim_speed = ['optimization=2']
 
 sim = executable('sim', sim_sources,
@@ -123,6 +124,8 @@ test('sim', sim, args: ['--seeds', '26-200', '--jobs', '2'], suite: 'sim', timeo
 test('sim_tokens', sim, args: ['--with', 'mounts,rules,new-tokens,cluster-leases', '--seconds', '10', '--seeds', '1-8'], suite: 'sim', timeout: 300)
 test('sim_uploads', sim, args: ['--with', 'mounts,queues,values,store', '--seconds', '10', '--seeds', '1-8'], suite: 'sim', timeout: 300)
 test('sim_losses', sim, args: ['--with', 'queues,losses', '--seconds', '10', '--seeds', '35-46'], suite: 'sim', timeout: 300)
+# Checks V28, V35.
+test('sim_history', sim, args: ['--with', 'mounts,takeovers,history', '--seconds', '10', '--seeds', '1-8'], suite: 'sim', timeout: 300)
 
 # Runs that have once failed: the seed, the profile and the features. They stay the same when mix.c changes.
 foreach name, run : {

@@ -46,6 +46,7 @@ static const struct {
 	{WITH_ROAMING, "roaming", 400, 0},
 	{WITH_BATCHES, "batches", 400, 0},
 	{WITH_NEW_TOKENS, "new-tokens", 300, 0},
+	{WITH_HISTORY, "history", 150, 0},
 };
 
 static const struct {
@@ -93,6 +94,9 @@ void mix_draw(struct sim_options *o)
 		if (rng_permille(&r, mixed ? features[i].mixed : features[i].named)) {
 			o->features |= features[i].feature & ~(profiles[o->bias].bars | bars);
 		}
+	}
+	if ((o->features & WITH_HISTORY) != 0) {
+		o->features |= WITH_VALUES;
 	}
 	if ((o->features & WITH_LOSSES) != 0) {
 		o->features |= WITH_BACKLOG | WITH_DAMAGE;

@@ -43,6 +43,7 @@
  *     jobs.c, jobs_check.c, jobs_order.c    producers and consumers of queues: see jobs.h
  *     store.c                  the store for messages and values, in some runs
  *     values.c, values_check.c, links.c     readers and writers of cached values: see values.h
+ *     historians.c             readers of the past of values: see historians.h
  *     scenario.c               runs scripts
  *     main.c                   runs many seeds, several at a time
  */
@@ -881,6 +882,7 @@ enum sim_feature {
 	WITH_ROAMING = 1 << 19,        /* workers and producers ask any node (jobs_roaming.c) */
 	WITH_BATCHES = 1 << 20,    /* results, rates, and jobs that are put off (jobs_batches.c) */
 	WITH_NEW_TOKENS = 1 << 21, /* with WITH_RULES: an operator replaces tokens (rules.c) */
+	WITH_HISTORY = 1 << 22,    /* with WITH_VALUES: the past of values (historians.h) */
 	WITH_END_,                 /* above the bit of each feature */
 };
 
@@ -947,12 +949,13 @@ struct sim {
 	struct sim_lease_holder lease_holders[SIM_LEASE_HOLDERS];
 	struct sim_family families[SIM_FAMILIES_MAX];
 	size_t n_families;
-	struct jobs *jobs;       /* owned; NULL: a run without queues (jobs.h) */
-	struct values *values;   /* owned; NULL: a run without cached values (values.h) */
-	struct sim_store *store; /* owned; NULL: all bytes are in the log */
-	struct mounts *mounts;   /* owned; NULL: a run without client mounts */
-	struct watch *watch;     /* owned */
-	struct reads *reads;     /* owned; NULL: none yet */
+	struct jobs *jobs;             /* owned; NULL: a run without queues (jobs.h) */
+	struct values *values;         /* owned; NULL: a run without cached values (values.h) */
+	struct historians *historians; /* owned; NULL: a run without histories */
+	struct sim_store *store;       /* owned; NULL: all bytes are in the log */
+	struct mounts *mounts;         /* owned; NULL: a run without client mounts */
+	struct watch *watch;           /* owned */
+	struct reads *reads;           /* owned; NULL: none yet */
 	struct sim_lock {
 		char name[64];
 		/* For each byte, the largest token of an exclusive grant, and of any grant. */

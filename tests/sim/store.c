@@ -16,6 +16,7 @@
 #include <uthash.h>
 
 #include "core/state/values/data.h"
+#include "core/state/history/history.h"
 
 #define LIST_MAX 40
 #define SWEEP_MS 500
@@ -428,6 +429,7 @@ static bool is_of_value(const struct state *st, const struct stored_thing *thing
 	for (const struct value *v = state_values(st); v != NULL; v = v->next) {
 		(void)state_value_stored(v, compare, &search);
 	}
+	state_history_stored(st, compare, &search);
 	return search.found;
 }
 

@@ -11,6 +11,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "tests/sim/historians.h"
+
 static struct core *core_of(const struct value_user *u)
 {
 	return node_core(u->sim->nodes[u->node].node);
@@ -488,10 +490,12 @@ void values_start(struct sim *s)
 		}
 	}
 	sim_at(s, s->now_us, 0, kernels_read);
+	historians_start(s);
 }
 
 void values_free(struct sim *s)
 {
+	historians_free(s);
 	for (unsigned i = 0; s->values != NULL && i < VALUES_NAMES; i++) {
 		free(s->values->truth[i].history);
 	}
@@ -519,6 +523,7 @@ void values_node_up(struct sim_node *n)
 		}
 	}
 	links_node_up(n);
+	historians_node_up(n);
 }
 
 static void page_left(struct value_page *p, bool mount_stays)
@@ -549,6 +554,7 @@ void values_node_gone(struct sim *s, uint64_t node, bool mount_stays)
 
 	if (v != NULL) {
 		links_node_gone(s, node);
+		historians_node_gone(s, node);
 	}
 	for (unsigned i = 0; v != NULL && i < v->n_users; i++) {
 		struct value_user *u = &v->users[i];

@@ -28,6 +28,7 @@
 #include "core/node/internal.h"
 #include "core/wire.h"
 #include "tests/invariants/invariants.h"
+#include "tests/sim/historians.h"
 #include "tests/sim/model.h"
 
 /* An entry that at least one node has appended. */
@@ -371,6 +372,7 @@ static void row_committed(struct sim *s, uint64_t index, struct row *row)
 	}
 	ASSERT(i < row->n_forks);
 	model_apply(s->watch->model, row->forks[i].entry);
+	historians_committed(s, row->forks[i].entry);
 	row_forget_entries(row);
 	s->watch->committed = index;
 }

@@ -40,6 +40,7 @@ unit_tests = [
   ['state/queue', 'core'],
   ['state/queue_snapshot', 'core'],
   ['state/finished', 'core'],
+  ['state/history', 'core', [], history_model],
   ['state/removals', 'core'],
   ['state/push_keys', 'core'],
   ['state/requeue', 'core'],

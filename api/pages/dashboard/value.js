@@ -2,6 +2,7 @@
 // text are a hex dump.
 import {askJson, explain, isRefusal} from './ask.js';
 import {$, block, count, el, empty, exactSpan, facts, moment, name, show} from './dom.js';
+import {showHistory} from './history.js';
 import {opened, valuesLink} from './route.js';
 import {pager} from './table.js';
 
@@ -117,6 +118,7 @@ export async function showValue(entryOf) {
 	if (key == null) {
 		contents = null;
 		dialog.close();
+		await showHistory(null);
 		return;
 	}
 	if (contents?.key !== key || contents.listed !== entry()?.version || performance.now() >= contents.rereadAt) {
@@ -127,6 +129,7 @@ export async function showValue(entryOf) {
 	show('value-facts', attributes(contents, entry()));
 	drawContents(contents, entry());
 	if (!dialog.open && $('login').hidden) dialog.showModal();
+	await showHistory(key);
 }
 
 function close() {

@@ -8,6 +8,7 @@
 #include "include/coordfs/queue.h"
 #include "core/reports/keys.h"
 #include "core/state/access.h"
+#include "core/state/history/history.h"
 
 /* A report while it is made, and what it points to. */
 struct act {
@@ -151,6 +152,34 @@ static void describe_directory_removal(
 	a->budget = &all->directory_removals;
 }
 
+/* Only the names at the top of cache/ are certainly public. */
+static void of_history(
+	ProtobufCBinaryData key, const char *event, struct audit_budget *budget, struct act *a)
+{
+	a->audit.event = event;
+	a->audit.field = "key";
+	a->audit.name = (struct core_name){key.data, key.len};
+	a->audit.is_private = memchr(key.data, '/', key.len) != NULL;
+	a->budget = budget;
+}
+
+static void describe_history_setting(
+	const struct node *n, struct acts *all, const Wire__HistorySet *w, struct act *a)
+{
+	const struct history *h =
+		state_history(n->state, (struct core_name){w->dir.data, w->dir.len});
+
+	if (h == NULL) {
+		of_history(w->dir, "history.ended", &all->history_ends, a);
+		return;
+	}
+	of_history(w->dir, "history.set", &all->history_settings, a);
+	a->audit.details[0] = (struct audit_detail){"keep_ms", .number = h->setting.keep_ms};
+	a->audit.details[1] = (struct audit_detail){"max_bytes", .number = h->setting.max_bytes};
+	a->audit.details[2] =
+		(struct audit_detail){"max_entries", .number = h->setting.max_entries};
+}
+
 static void of_token(const char *name, const char *event, struct audit_detail detail, struct act *a)
 {
 	a->audit.event = event;
@@ -194,6 +223,14 @@ static void describe(
 		if (cmd->value_remove->directory) {
 			describe_directory_removal(n, all, cmd->value_remove, a);
 		}
+		break;
+	case WIRE__COMMAND__OP_HISTORY_SET:
+		describe_history_setting(n, all, cmd->history_set, a);
+		break;
+	case WIRE__COMMAND__OP_HISTORY_ERASE:
+		of_history(
+			cmd->history_erase->path, "history.forgotten", &all->history_erasures, a);
+		a->audit.details[0] = (struct audit_detail){"erased", .number = c->token};
 		break;
 	case WIRE__COMMAND__OP_TOKEN_ADD:
 		of_token(cmd->token_add->name, "token.created",

@@ -20,7 +20,7 @@ struct act_notice {
 struct acts {
 	/* For the acts that need no operator. */
 	struct audit_budget queue_removals, directory_removals, purges, settings, message_removals,
-		requeues, skips, breaks;
+		requeues, skips, breaks, history_settings, history_ends, history_erasures;
 	struct act_notice notices[ACTS_NOTICES]; /* a ring */
 	uint64_t n_notices;
 };

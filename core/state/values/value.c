@@ -3,6 +3,7 @@
  */
 #include "core/state/internal.h"
 
+#include "core/state/history/internal.h"
 #include "core/state/plant.h"
 
 static struct core_name name_of(const ProtobufCBinaryData *name)
@@ -488,10 +489,9 @@ static enum status write_command(
 	return st;
 }
 
-enum status value_apply(
+static enum status carry_out(
 	struct state *s, const struct session *of, const Wire__Command *cmd, uint64_t *ret_file)
 {
-	s->value_session = of->id;
 	if (cmd->op_case == WIRE__COMMAND__OP_VALUE_WRITE) {
 		return write_command(s, of, cmd);
 	}
@@ -509,6 +509,21 @@ enum status value_apply(
 	}
 	ASSERT(cmd->op_case == WIRE__COMMAND__OP_VALUE_SET_ATTR);
 	return set_attr(s, cmd->value_set_attr);
+}
+
+enum status value_apply(
+	struct state *s, const struct session *of, const Wire__Command *cmd, uint64_t *ret_file)
+{
+	enum status st;
+
+	s->value_session = of->id;
+	if (s->histories == NULL) {
+		return carry_out(s, of, cmd, ret_file);
+	}
+	history_before(s, cmd);
+	st = carry_out(s, of, cmd, ret_file);
+	history_after(s, cmd, st);
+	return st;
 }
 
 void values_drop_session(struct state *s, const struct session *of)

@@ -104,16 +104,10 @@ static int restore_places(struct core_data **d, const Wire__SnapValueBytes *w)
 	return 0;
 }
 
-int value_restore_bytes(struct state *s, const Wire__SnapValueBytes *w)
+int data_restore_record(struct core_data **d, const Wire__SnapValueBytes *w)
 {
-	struct value *v = value_find(s, w->file);
 	uint64_t len = w->stored != 0 ? w->stored : w->data.len;
-	struct core_data **d;
 
-	if (v == NULL || (w->draft && v->rare->draft == NULL)) {
-		return -EBADMSG;
-	}
-	d = w->draft ? &v->own_rare->draft : &v->data;
 	if (*d == NULL || len == 0 || w->offset > core_data_size(*d) ||
 		len > core_data_size(*d) - w->offset) {
 		return -EBADMSG;
@@ -125,6 +119,16 @@ int value_restore_bytes(struct state *s, const Wire__SnapValueBytes *w)
 		return -EBADMSG;
 	}
 	return core_data_write(d, w->offset, w->data.data, w->data.len) == 0 ? 0 : -EBADMSG;
+}
+
+int value_restore_bytes(struct state *s, const Wire__SnapValueBytes *w)
+{
+	struct value *v = value_find(s, w->file);
+
+	if (v == NULL || (w->draft && v->rare->draft == NULL)) {
+		return -EBADMSG;
+	}
+	return data_restore_record(w->draft ? &v->own_rare->draft : &v->data, w);
 }
 
 /* --- the end -------------------------------------------------------------------------------- */

@@ -8,9 +8,6 @@
  */
 #include "core/state/internal.h"
 
-/* Pieces in one record. Arbitrary: keeps a slice short. */
-#define RECORD_PIECES 16u
-
 /* A value as it was when the snapshot began. */
 struct frozen_value {
 	Wire__SnapValue record;
@@ -183,26 +180,29 @@ static size_t take_places(const struct core_data *d, size_t from, Wire__SnapValu
 	return end;
 }
 
-/* Write one record of pieces that are not zeros, from f->at on. */
-static void put_bytes(struct state_snapshot *snap, struct frozen_value *f,
-	const struct core_data *d, struct wire_buf *out)
+bool data_next_record(const struct core_data *d, size_t *at, struct bytes_record *ret_record)
 {
-	uint8_t bytes[RECORD_PIECES * CORE_DATA_PIECE];
-	Wire__SnapValueBytes w = WIRE__SNAP_VALUE_BYTES__INIT;
+	Wire__SnapValueBytes *w = &ret_record->wire;
 	struct data_place place;
 
-	w.file = f->record.file;
-	w.draft = d != f->data;
-	w.offset = (uint64_t)f->at * CORE_DATA_PIECE;
-	f->at = data_piece_is_away(d, f->at, &place) ? take_places(d, f->at, &w)
-						     : take_bytes(d, f->at, bytes, &w);
-	snapshot_put(snap, SNAP_RECORD(VALUE_BYTES, value_bytes, &w), out);
+	while (*at < d->n && d->pieces[*at] == NULL) {
+		++*at;
+	}
+	if (*at == d->n) {
+		return false;
+	}
+	wire__snap_value_bytes__init(w);
+	w->offset = (uint64_t)*at * CORE_DATA_PIECE;
+	*at = data_piece_is_away(d, *at, &place) ? take_places(d, *at, w)
+						 : take_bytes(d, *at, ret_record->bytes, w);
+	return true;
 }
 
 /* Write one record of a frozen value. Returns false if none is left. */
 static bool write_frozen(struct state_snapshot *snap, struct frozen_value *f, struct wire_buf *out)
 {
 	const struct core_data *d = f->data != NULL ? f->data : f->draft;
+	struct bytes_record bytes;
 
 	if (!f->begun) {
 		f->begun = true;
@@ -210,11 +210,10 @@ static bool write_frozen(struct state_snapshot *snap, struct frozen_value *f, st
 		return true;
 	}
 	while (d != NULL) {
-		while (f->at < d->n && d->pieces[f->at] == NULL) {
-			f->at++;
-		}
-		if (f->at < d->n) {
-			put_bytes(snap, f, d, out);
+		if (data_next_record(d, &f->at, &bytes)) {
+			bytes.wire.file = f->record.file;
+			bytes.wire.draft = d != f->data;
+			snapshot_put(snap, SNAP_RECORD(VALUE_BYTES, value_bytes, &bytes.wire), out);
 			return true;
 		}
 		f->at = 0;

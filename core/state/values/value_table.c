@@ -2,6 +2,7 @@
  * value_table.c - values by number and by name, and the lists that they are on.
  */
 #include "core/state/internal.h"
+#include "core/state/history/internal.h"
 #include "core/state/leases/cluster_lease.h"
 
 size_t value_key(uint64_t dir, struct core_name name, uint8_t ret_key[VALUE_KEY_BYTES_MAX])
@@ -51,8 +52,7 @@ struct value *value_child(const struct state *s, uint64_t dir, struct core_name 
 
 /* --- bytes ---------------------------------------------------------------------------------- */
 
-/* tally_name_fn */
-static struct core_name name_in_tally(const struct tally *t)
+struct core_name value_name_in_tally(const struct tally *t)
 {
 	return value_name((const void *)((const char *)t - offsetof(struct value, tally)));
 }
@@ -73,7 +73,7 @@ static void charge(struct state *s, struct value *v, int64_t bytes)
 
 static void enter_tally(struct value *v)
 {
-	tally_insert(&v->dir->own_rare->child_names, &v->tally, name_in_tally);
+	tally_insert(&v->dir->own_rare->child_names, &v->tally, value_name_in_tally);
 	add_upwards(v->dir, (int64_t)v->tally.own);
 }
 
@@ -85,7 +85,7 @@ static void leave_tally(struct value *v)
 
 void value_tally_restored(struct value *v)
 {
-	tally_insert(&v->dir->own_rare->child_names, &v->tally, name_in_tally);
+	tally_insert(&v->dir->own_rare->child_names, &v->tally, value_name_in_tally);
 	tally_add(&v->dir->tally, (int64_t)v->tally.own);
 }
 
@@ -100,7 +100,7 @@ uint64_t value_bytes_under(const struct state *s, struct core_name prefix)
 		dir = value_child(s, dir->file, (struct core_name){prefix.bytes, len});
 		prefix = (struct core_name){slash + 1, prefix.len - len - 1};
 	}
-	return dir != NULL ? tally_under(dir->rare->child_names, prefix, name_in_tally) : 0;
+	return dir != NULL ? tally_under(dir->rare->child_names, prefix, value_name_in_tally) : 0;
 }
 
 /* --- new values ----------------------------------------------------------------------------- */
@@ -253,16 +253,21 @@ static bool has_piece(const struct core_data *d, size_t i, const struct stored *
 	       place.stored.thing.incarnation == what->thing.incarnation;
 }
 
+bool value_has_piece(const struct value *v, size_t i, const struct stored *what)
+{
+	return has_piece(v->data, i, what) || has_piece(v->rare->draft, i, what);
+}
+
 /* Release `was`, the former data of the value or its draft, and report the stored parts that
- * neither has any more. */
+ * neither has any more, nor a history. */
 static void leave_data(const struct state *s, const struct value *v, struct core_data *was,
 	enum stored_event event)
 {
 	struct data_place place;
 
 	for (size_t i = 0; was->n_away > 0 && i < was->n; i++) {
-		if (data_piece_is_away(was, i, &place) && !has_piece(v->data, i, &place.stored) &&
-			!has_piece(v->rare->draft, i, &place.stored)) {
+		if (data_piece_is_away(was, i, &place) && !value_has_piece(v, i, &place.stored) &&
+			!history_holds_piece(s, &place.stored)) {
 			value_stored_told(s, &place.stored, event);
 		}
 	}

@@ -6,6 +6,7 @@ from calls.ephemeral import Instance, Observer
 from calls.jobs import Producer
 from calls.locks import Locker
 from calls.once import PeriodicJob
+from calls.past import PastReader, PastWriter
 from calls.programs import Programs
 from calls.proxied import KeyedProducer, ProxiedWorker
 from calls.values import Values
@@ -24,5 +25,6 @@ WORKLOADS = {
     "cron": [Cron, NamedCron, RestoredCron],
     "ephemeral": [Instance, Observer],
     "watcher": [Changer, Watcher],
+    "past": [PastWriter, PastReader],
 }
 BEHIND_A_PROXY = [KeyedProducer, ProxiedWorker]  # in every run that has one

@@ -108,6 +108,22 @@ request_cache_remove() {
 	by_admin "$event" 'key="dir"'
 }
 
+request_history_set() {
+	ask /cache/write "{\"key\":\"kept/key\",\"value\":\"$BYTES\"}"
+	ask /history/set '{"key":"kept","keep":60,"max_entries":9}'
+	by_admin history.set 'key="kept" keep_ms=60000 max_bytes=67108864 max_entries=9' '.key == "kept"'
+	ask /history/set '{"key":"kept","keep":0}'
+	by_admin history.ended 'key="kept"'
+}
+
+request_history_forget() {
+	ask /cache/write "{\"key\":\"leak/key\",\"value\":\"$BYTES\"}"
+	ask /history/set '{"key":"leak","keep":60}'
+	ask /cache/remove '{"key":"leak/key"}'
+	ask /history/forget '{"key":"leak/key"}'
+	by_admin "$event" 'key="leak/key" erased=1' '.key == null'
+}
+
 request_members() {
 	local addr=127.0.0.1:$((port + 7))
 	ask /members "{\"op\":\"add\",\"addr\":\"$addr\"}"

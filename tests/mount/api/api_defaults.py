@@ -97,12 +97,21 @@ def check_usual_ttl():
             yield f"{path} {body}: the ttl is not 30 s"
 
 
+def check_history(paths):
+    """These routes need a token at the port, and their one default is that of /cache/read."""
+    for path in (path for path in paths if path.startswith("/history/")):
+        fields = paths[path]["post"]["requestBody"]["content"]["application/json"]["schema"]["properties"]
+        for name in (name for name in fields if "default" in fields[name] and name != "encoding"):
+            yield f"{path} has a default for {name}, which no test sends"
+
+
 def check_all():
     yield from check_usual_ttl()
     connection.request("GET", "/openapi.json")
     paths = json.load(connection.getresponse())["paths"]
+    yield from check_history(paths)
     for route in json.load(sys.stdin)["routes"]:
-        if route["fields"]:
+        if route["fields"] and not route["path"].startswith("/history/"):  # see check_history()
             content = paths[route["path"]]["post"]["requestBody"]["content"]
             yield from check(route, content["application/json"]["schema"]["properties"])
 

@@ -16,6 +16,7 @@ pages=(/openapi.json /docs /)
 posts+=(/token/create /token/revoke /queue/bury /queue/wait /queue/remove /queue/requeue /queue/skip /queue/workers
 	/queue/show /queue/results /queue/finished /queue/purge /writable)
 posts+=(/queue/restore /cache/replace /cache/hold /cache/renew /cache/release)
+posts+=(/history/set /history/changes /history/read /history/list /history/forget)
 posts+=(/cache/remove /queue/delete /lock/read /lock/write /lease/end /log/level /token/create/http /token/revoke/old)
 operators=(/backup /token/list /debug) # paths for operators, besides /members
 
@@ -162,12 +163,31 @@ with_a_token_it_is_asked_for() {
 
 a_token_has_expired() { api 3 /token/list -H 'Authorization: Bearer a token for this test' | grep '"expired": *true'; }
 
+histories_are_used() { # HEADERS
+	{
+		each POST 409 '{"key":"a","keep":0}' "$1" /history/set
+		each POST 409 '{"key":"a","at":"1"}' "$1" /history/{changes,read,list,forget}
+		each POST 404 '{"key":"none","keep":600}' "$1" /history/set
+		each POST 200 '{"key":"a","keep":600}' "$1" /history/set
+		each POST 200 '{"key":"a/b","value":"later"}' "$1" /cache/write
+		each POST 200 '{"key":"other/b","value":"x"}' "$1" /cache/write
+		each POST 507 '{"key":"other","keep":600,"max_bytes":1073741824}' "$1" /history/set
+		each POST 410 '{"key":"a/b","at":"1"}' "$1" /history/{read,list}
+	} | ask $((port + 18))
+	{
+		each POST 200 "{\"key\":\"a/b\",\"at\":\"$(date -Ins)\"}" "$1" /history/{changes,read,forget}
+		each POST 200 "{\"key\":\"a\",\"at\":\"$(date -Ins)\"}" "$1" /history/list
+		each POST 404 "{\"key\":\"a/none\",\"at\":\"$(date -Ins)\"}" "$1" /history/{read,list}
+	} | ask $((port + 18))
+}
+
 # Uses the node that demands a token. At the end, the other two are killed.
 operators_show_it() {
 	local token='{"Authorization":"Bearer a token for this test"}'
 	local added="{\"op\":\"add\",\"addr\":\"127.0.0.1:$((port + 9))\"}"
 	each POST 200 '{"name":"brief","ttl":1}' "$token" /token/create/http | ask $((port + 18))
 	wait_until 10 a_token_has_expired
+	histories_are_used "$token"
 	{
 		each POST 409 '{"name":"brief"}' "$token" /token/revoke/old
 		each POST 200 "$added" "$token" /members
@@ -208,6 +228,8 @@ operators_show_it() {
 		each POST 503 '{"name":"farm"}' "$token" /token/create{,/http} /token/revoke{,/old}
 		each POST 503 '' "$token" /backup/saved
 		each POST 503 '{"queue_name":"restored","part":"IgNApAM="}' "$token" /queue/restore
+		each POST 503 '{"key":"a","keep":0}' "$token" /history/set
+		each POST 503 '{"key":"a","at":"1"}' "$token" /history/{changes,read,list,forget}
 		each GET 503 '' "$token" /backup /token/list
 		each POST 409 '' "$token" /restart
 	} | ask $((port + 18))

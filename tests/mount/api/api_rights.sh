@@ -143,6 +143,12 @@ http_forbids_what_files_forbid() {
 	may no POST /cache/remove '{"key":"dir/given"}' 'rm -f cache/dir/given'
 	may yes POST /cache/remove '{"key":"open/roots"}' 'rm cache/open/roots2'
 	may yes POST /cache/remove '{"key":"new"}' 'rm cache/new2'
+	as_root /history/set '{"key":"open","keep":600}'
+	may no POST /history/read "{\"key\":\"open/new\",\"at\":\"$(date -Ins)\"}" "cat history/$(date -Ins)/open/new"
+	may no POST /history/list "{\"key\":\"open\",\"at\":\"$(date -Ins)\"}" "ls history/$(date -Ins)/open"
+	may no POST /history/changes '{"key":"open"}'
+	may no POST /history/forget '{"key":"open"}'
+	may no POST /history/set '{"key":"open","keep":0}'
 
 	may yes POST /lock/acquire '{"lock_id":"free","client_id":"c"}' 'flock -n locks/free2 true'
 	may no POST /lock/acquire '{"lock_id":"private","client_id":"c"}' 'flock -n locks/private true'
@@ -277,6 +283,8 @@ check_roles() {
 	asks 403 work /lock/break '{"lock_id":"l"}'
 	asks 403 work /queue/delete '{"queue_name":"jobs"}'
 	asks 403 read /cache/remove '{"key":"k"}'
+	asks 403 read /history/changes '{"key":"open"}'
+	asks 200 work /history/changes '{"key":"open"}'
 	asks 403 work /backup
 	asks 403 work /members '{"op":"remove","id":9}'
 	grep -q 'your token has the role work, and this takes a token of the role admin' "$work/answer"

@@ -118,6 +118,7 @@ def by_http(row, value):
         body["first_id"] = value if name == "last_id" and value not in ("-1", -1, str(2**64)) else 1
     body |= {"/queue/push": {"message": "jobs"}, "/queue/pop": {"queue_name": queue}, "/queue/set": {"timeout": 0},
              "/cache/read": {"timeout": 0}, "/cache/list": {"timeout": 0},
+             "/history/set": {"keep": 0}, "/history/read": {"at": "1"}, "/history/list": {"at": "1"},
              "/members": {"op": "promote", "id": 99}}.get(path, {})
     body.pop({"messages": "message", "queue_names": "queue_name"}.get(name), None)
     body[name] = value

@@ -190,6 +190,7 @@ values_are_browsed() {
 		ln -s ../users all
 	)
 	post_body 1 /cache/write '{"key":"shop/session","value":"of ann","ttl":5400}'
+	ctl history --keep 1h shop/
 	shows values
 	TOKEN=$(ctl token --http --name viewer --role read --allow read:cache/shop/session) shows rules
 }

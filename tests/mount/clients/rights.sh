@@ -486,8 +486,31 @@ body_for() {
 	/queue/push) echo '{"queue_name":"deploys","message":"x"}' ;;
 	/queue/results) echo '{"queue_name":"deploys","first_id":"1"}' ;;
 	/queue/*) echo '{"queue_name":"deploys","id":"1"}' ;;
+	/history/set) echo '{"key":"conf","keep":0}' ;;
+	/history/*) echo '{"key":"conf","at":"2030-01-31T06:00:00Z"}' ;;
 	*) echo '{"key":"secret","value":"x","client_id":"foreman"}' ;;
 	esac
+}
+
+# Checks V33.
+a_history_needs_a_rule_to_write_all_of_it() {
+	local at
+	start_client c1 "$work/ci"
+	mkdir -p "$worker/cache/ci"
+	ctl_on c1 history --keep 1h ci/
+	ctl history --keep 1h conf/
+	ctl_on c1 put ci/kept first
+	at=$(date -Ins)
+	expect_equal ci "$(ls "$worker/history/$at")" "the directories that the client sees"
+	expect_equal first "$(cat "$worker/history/$at/ci/kept")" "the client's own past"
+	denied "cat history/$at/conf/app"
+	expect_status 125 ctl_on c1 history conf/
+	expect_status 125 ctl_on c1 history --keep 0 conf/
+	expect_status 125 ctl_on c1 history --forget conf/app
+	asks 200 of-a-worker /history/read "{\"key\":\"ci/kept\",\"at\":\"$at\"}"
+	asks 403 of-a-worker /history/read "{\"key\":\"conf/app\",\"at\":\"$at\"}"
+	asks 200 of-a-worker /history/changes '{}'
+	expect_equal ci "$(jq -r '.histories[].key' "$work/answer")" "the histories that the token sees"
 }
 
 rules_hold() {
@@ -568,6 +591,7 @@ run_cases \
 	a_revoked_client_fails_at_once_until_it_has_a_new_token \
 	a_quota_gives_enospc \
 	a_quota_counts_only_the_names_of_its_token \
+	a_history_needs_a_rule_to_write_all_of_it \
 	wrong_rules_make_no_token \
 	http_tokens_have_the_same_rules \
 	http_tokens_of_the_cluster_have_them_too \

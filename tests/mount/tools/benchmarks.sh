@@ -79,6 +79,13 @@ events_and_their_costs_are_measured() {
 	figure_is cost_hot_unused 'x > 0'
 }
 
+the_costs_of_a_history_are_measured() {
+	"$SOURCE/bench/history.py" --pairs 10 --entries 2000 --seconds 1 "$cluster" >"$work/results"
+	expect_equal 3 "$(figure put_p50 | wc -l)" "the figures of a put"
+	expect_equal 3 "$(figure past_read_p50 | wc -l)" "the figures of a read"
+	figure_is history 'x > 0'
+}
+
 a_quota_is_set_and_leaves_nothing_behind() {
 	local pid before group
 
@@ -197,7 +204,7 @@ clients_of_etcd_leave_what_they_should() {
 }
 
 run_cases a_contended_lock_changes_its_holder costs_are_counted_for_each_role events_and_their_costs_are_measured \
-	a_quota_is_set_and_leaves_nothing_behind rounds_with_steal_are_left_out ratios_are_those_of_one_round \
+	the_costs_of_a_history_are_measured a_quota_is_set_and_leaves_nothing_behind rounds_with_steal_are_left_out ratios_are_those_of_one_round \
 	a_crowd_is_as_many_clients clients_of_redis_leave_what_they_should each_push_to_redis_with_replicas_waits_for_a_second_copy \
 	a_server_starts_without_the_data_of_the_last_round a_server_of_another_program_is_not_measured \
 	a_refusal_ends_a_client_with_the_reason clients_of_etcd_leave_what_they_should

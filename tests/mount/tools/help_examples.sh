@@ -166,6 +166,7 @@ those_of_values_work() {
 	example put
 	prints get '^100$'
 	prints ls '^app/limit$'
+	prints history 'complete since'
 	start watch
 	wait_until 10 was_called systemctl reload app
 	rm "$root/calls"

@@ -92,8 +92,14 @@ a_bug_report_has_the_end_of_the_journal_and_no_secret() {
 }
 
 the_recipes_work_in_a_shell() {
+	local good
 	need_cluster
 	run 2 tour
+	run 2 history-keep
+	good=$(next_moment 2)
+	at 1 coordctl put app/limit 5
+	run_with_moment 2 history-undo "$good" | grep -x '> 5'
+	expect_equal 200 "$(at 3 cat /mnt/coord/cache/app/limit)" "the setting after its undo"
 	run 2 counter
 	run 1 checks
 	run 1 single-checks

@@ -141,8 +141,9 @@ the_page_of_jobs_works_as_printed() { guide_works jobs.md 'tour|images-queue'; }
 
 the_page_of_values_works_as_printed() {
 	enter_demo
-	rm -rf cluster/mnt1/cache/app # the README's, which is root's
-	guide_works values.md 'tour|change|counter'
+	rm -rf cluster/mnt1/cache/app # the README's, which is root's, as is its history
+	coordctl history --keep 0 app/ || true
+	guide_works values.md 'tour|change|history-keep|counter'
 	expect_equal 'limit = 200' "$(cat cluster/mnt2/cache/app/conf)" "the replaced value"
 }
 

@@ -36,6 +36,7 @@ enum {
 	OF_EVENTS,
 	OF_REPORT,
 	OF_LISTING,
+	OF_HISTORY,
 };
 
 static const struct field_rule rules[] = {
@@ -46,6 +47,7 @@ static const struct field_rule rules[] = {
 	{"ReportInode.id EventStream.id EventStream.inode", OF_EVENTS, OF_EVENTS},
 	{"ReportText.id", OF_REPORT, OF_REPORT},
 	{"Listing.id", OF_LISTING, OF_LISTING},
+	{"HistoryInode.id", OF_HISTORY, OF_HISTORY},
 	{"ReportInode.report", .text = "events"},
 	{"ReportText.report", .text = "locks"},
 	{"ValueFile.bytes", 1, 1},
@@ -242,6 +244,7 @@ static void load_and_save(struct world *w, struct journal *journal, bool drained
 	fs_queues_open(&fs, &listener);
 	fs_cache_open(&fs, &listener);
 	fs_reports_open(&fs);
+	fs_history_open(&fs);
 	ASSERT(dentries_open(&fs) == 0);
 	ASSERT(load_init(&fs) == 0);
 	ASSERT(load_all(&fs) == 0);

@@ -352,6 +352,12 @@ static void try_value_command(struct world *w, uint32_t kind)
 			VALUE_SET_ATTR, ValueSetAttr, value_set_attr, has.dir, CORE_CACHE_SET_MODE);
 		FORBIDDEN(VALUE_SET_ATTR, ValueSetAttr, value_set_attr, root, CORE_CACHE_SET_MODE);
 		break;
+	case WIRE__COMMAND__OP_HISTORY_SET:
+		FORBIDDEN(HISTORY_SET, HistorySet, history_set, NAME("dir"), 0, true, 1000);
+		break;
+	case WIRE__COMMAND__OP_HISTORY_ERASE:
+		FORBIDDEN(HISTORY_ERASE, HistoryErase, history_erase, NAME("dir/x"), 0, true);
+		break;
 	default:
 		try_queue_command(w, kind);
 	}
@@ -395,6 +401,9 @@ static void try_command(struct world *w, uint32_t kind)
 		break;
 	case WIRE__COMMAND__OP_BACKUP_SAVED:
 		TRY(BACKUP_SAVED, BackupSaved, backup_saved);
+		break;
+	case WIRE__COMMAND__OP_HISTORY_SEAL:
+		TRY(HISTORY_SEAL, HistorySeal, history_seal);
 		break;
 	case WIRE__COMMAND__OP_CLOCK_STEP:
 		TRY(CLOCK_STEP, ClockStep, clock_step);
@@ -542,6 +551,10 @@ static void try_frame(struct world *w, uint32_t kind)
 		send_frame(w, FRAME(LOOK, Look, look, 1, q, .until = UINT64_MAX, .count = 9,
 				      .bytes = 999));
 		break;
+	case WIRE__FRAME__BODY_HISTORY_QUESTION: /* clients/rights.sh asks about kept directories */
+		send_frame(w, FRAME(HISTORY_QUESTION, HistoryQuestion, history_question, 1,
+				      .privileged = true, .path = NAME("secret")));
+		break;
 	case WIRE__FRAME__BODY_FETCH:
 		try_fetches(w);
 		break;
@@ -591,6 +604,7 @@ static void try_frame(struct world *w, uint32_t kind)
 	case WIRE__FRAME__BODY_FEED:
 	case WIRE__FRAME__BODY_FETCHED:
 	case WIRE__FRAME__BODY_LOOKED:
+	case WIRE__FRAME__BODY_HISTORY_ANSWER:
 	case WIRE__FRAME__BODY_UPLOADED:
 	case WIRE__FRAME__BODY_CHUNK_WANT:
 	case WIRE__FRAME__BODY_CHUNK_OFFER:

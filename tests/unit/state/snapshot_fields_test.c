@@ -6,6 +6,7 @@
  * In every third history, the restored state keeps its messages in chunk files.
  */
 #include "core/state/internal.h"
+#include "core/state/history/history.h"
 #include "tests/unit/random_message.h"
 #include "tests/unit/state/backlog_fixture.h"
 #include "tests/unit/state/snapshot_state_fixture.h"
@@ -111,6 +112,11 @@ static const struct field_rule rules[] = {
 	{".session_owns_nothing .clock_step .backup_saved .token_revoke .value_remove",
 		.one_in = 4},
 	{"Command.format", WIRE_FORMAT_NEWEST, WIRE_FORMAT_NEWEST},
+	{"HistorySet.dir HistoryErase.path", .text = "a"},
+	{"HistorySet.privileged", 1, 1},
+	{"HistorySet.keep_ms", 1000, 100000},
+	{"HistorySet.max_bytes", HISTORY_BYTES_MIN, HISTORY_BYTES_DEFAULT},
+	{"HistorySet.max_entries", 1, 30},
 	{"Command.applies", WIRE_FORMAT_LEASES, WIRE_FORMAT_NEWEST},
 	{"Command.unix_ms Command.lease_clock_ms", .number = the_time},
 	{"Command.seen", .number = the_index, .one_in = 4},

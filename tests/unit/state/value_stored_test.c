@@ -2,7 +2,7 @@
  * value_stored_test.c - values whose bytes are in the store: what the state keeps of them, and what
  * it reports.
  */
-#include "tests/unit/state/value_state_fixture.h"
+#include "tests/unit/state/history_fixture.h"
 
 #define THINGS_MAX 4096
 #define PARTS_MAX 8
@@ -104,6 +104,7 @@ static void assert_told(struct told *t)
 	for (const struct value *v = state_values(t->f->state); v != NULL; v = v->next) {
 		(void)state_value_stored(v, speaks_of, t);
 	}
+	state_history_stored(t->f->state, speaks_of, t);
 	for (uint64_t thing = 1; thing <= t->n_things; thing++) {
 		for (uint32_t part = 0; part < t->n_parts[thing]; part++) {
 			assert_int_not_equal(t->left[thing][part], t->spoken_of[thing][part]);
@@ -237,6 +238,42 @@ static void whatever_is_written_nothing_is_forgotten_in_the_store(void **state)
 	free(t);
 }
 
+/* Checks V35. */
+static void a_history_keeps_the_parts_of_its_entries(void **state)
+{
+	struct state_fixture *f = *state;
+	CLEANUP(freep) struct told *t = listen_to(f);
+	uint64_t seed = 1;
+
+	make_dir(f, "app");
+	for (unsigned step = 0; step < 1500; step++) {
+		const uint64_t dice = draw_below(&seed, 30), piece = draw_below(&seed, 3);
+		const struct value *v = value_at(f, "app/x");
+
+		if (dice < 2) {
+			KEEP(f, "app", .keep_ms = step % 4 * HOUR_MS, .max_entries = 1 + step % 7);
+		} else if (v == NULL) {
+			create(f, "app/x");
+		} else if (dice == 2) {
+			forget_as(f, "app/x", 0);
+		} else if (dice == 3) {
+			remove_at(f, "app/x", false, false);
+		} else if (dice == 4) {
+			link_at(f, "app/x", "app/y");
+		} else if (dice == 5) {
+			remove_at(f, "app/y", false, false);
+		} else {
+			const int parts = dice > 12 ? ALL : 1 + (int)(dice % 2);
+
+			/* No node writes a piece twice in one draft. */
+			write_stored(f, t, 1, v->file, (parts == END ? 3 : piece) * CORE_DATA_PIECE,
+				CORE_DATA_PIECE, (uint64_t)4 * CORE_DATA_PIECE, parts);
+		}
+		assert_told(t);
+	}
+	state_set_hooks(f->state, hooks_of(f));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -244,6 +281,7 @@ int main(void)
 		unit_test_with_state(a_part_of_what_is_stored_is_not_written),
 		unit_test_with_state(what_was_cut_off_does_not_come_back),
 		unit_test_with_state(whatever_is_written_nothing_is_forgotten_in_the_store),
+		unit_test_with_state(a_history_keeps_the_parts_of_its_entries),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

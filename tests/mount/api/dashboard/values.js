@@ -61,8 +61,12 @@ async function act(page) {
 	await open(page, 'limit');
 	await post('cache/write', {key: 'shop/limit', value: '250'});
 	await shows(page, '#value', /3 bytes.*250/s);
+	await shows(page, '#value-changes tr', /token .* on .*written\s*3 B/s);
+	await page.locator('#value-changes button').first().click();
+	await shows(page, '#value-comparison', /Before\s*100\s*After.*250/s);
 	await post('cache/remove', {key: 'shop/limit'});
 	await shows(page, '#value', 'There is no such value');
+	await shows(page, '#value-changes tr', 'removed');
 	await press(page, 'button', 'Close');
 
 	await open(page, 'all');

@@ -271,6 +271,29 @@ a_key_holds_at_both_releases_and_after_the_last_upgrade() {
 	wait_until 10 is_left keyed once 3
 }
 
+# Checks V35.
+a_history_waits_for_the_last_server() {
+	mkdir "$(value 1 early)"
+	expect_status 125 ctl new 1 history --keep 1h early/ 2>"$work/error"
+	grep -i 'upgrade' "$work/error"
+}
+
+a_history_has_the_changes_of_an_old_client() {
+	local at
+	runs c1 old
+	mkdir "$(value 1 kept)"
+	wait_until 20 ctl new 1 history --keep 1h kept/
+	ctl old c1 put kept/x first
+	at=$(date -Ins)
+	expect_equal first "$(cat "$(mnt 2)/history/$at/kept/x")" "the past"
+	rm -r "$(value c1 kept)"
+	ctl new 1 history --forget kept/none
+	mc stop c1
+	mc start c1
+	expect_equal first "$(cat "$(mnt 2)/history/$at/kept/x")" "the past after the removal"
+	ctl new 1 history kept/x | grep removed
+}
+
 failing_jobs_are_shared_with_an_old_client() {
 	runs c1 old
 	share_failing_jobs client new:1 old:2 old:c1
@@ -312,9 +335,11 @@ run_cases \
 	each_coordctl_runs_commands_through_a_node_of_the_other_release \
 	both_releases_serve_one_lease \
 	tokens_of_each_release_are_valid_at_the_other \
+	a_history_waits_for_the_last_server \
 	a_key_holds_at_both_releases_and_after_the_last_upgrade \
 	an_old_client_keeps_its_lease_under_a_new_token \
 	failing_jobs_are_shared_with_an_old_client \
 	an_old_client_does_jobs_of_a_queue_with_results_and_a_rate \
 	an_old_client_follows_the_leases_of_new_servers \
-	an_old_client_starts_beside_new_servers
+	an_old_client_starts_beside_new_servers \
+	a_history_has_the_changes_of_an_old_client

@@ -109,6 +109,27 @@ values_that_were_removed_by_mistake_come_back_from_a_backup() {
 	evening
 }
 
+a_wrong_setting_is_found_and_undone() {
+	local server client limit good
+	server=$(one_of "${SERVERS[@]}")
+	client=$(one_of "${CLIENTS[@]}")
+	morning
+	limit=$(at "$server" cat /etc/app/limit)
+	at "$server" sh -c 'find /mnt/coord/cache/app -type f -exec sync {} +'
+	run "$server" history-keep
+	good=$(next_moment "$server")
+	at "$client" coordctl put --replace app/limit $((limit + 1))
+	all_have loaded "$((limit + 1)) .*" "${MOUNTED[@]}"
+	at "$server" coordctl history app/limit | grep " root  *$(hosts_of "$client") .* replaced "
+	run_with_moment "$server" history-undo "$good" | grep -x "> $((limit + 1))"
+	all_have loaded "$limit conf$limit" "${MOUNTED[@]}"
+	at "$client" rm -r /mnt/coord/cache/app
+	all_have loaded "$limit" "${MOUNTED[@]}"
+	run_with_moment "$server" history-copy "$good"
+	all_have loaded "$limit conf$limit" "${MOUNTED[@]}"
+	evening
+}
+
 # By default, systemd gives up after five starts.
 a_server_cannot_start_for_a_while() {
 	local server
@@ -375,6 +396,6 @@ OTHER_DAYS=(
 	a_machine_reboots a_server_is_dead_for_minutes directories_of_values_are_removed_and_put_back a_data_directory_is_moved_away_and_put_back
 	all_servers_reboot_one_at_a_time a_machine_is_replaced all_machines_are_upgraded a_release_is_deployed
 	values_that_were_removed_by_mistake_come_back_from_a_backup a_server_cannot_start_for_a_while
-	a_server_moves_to_another_machine all_servers_are_renumbered
+	a_server_moves_to_another_machine all_servers_are_renumbered a_wrong_setting_is_found_and_undone
 )
 LAST_DAYS=(lost_servers_return_after_a_restore the_cluster_is_set_up_anew)

@@ -1,0 +1,53 @@
+/*
+ * internal.h - what the files of history/ share.
+ *
+ *   op.c       the steps of a question or a change
+ *   answer.c   answers a question from the state
+ *   read.c     collects the bytes of an answer, also from the store
+ *   deliver.c  turns a question and an answer from and into their messages
+ */
+#ifndef COORDFS_HISTORY_INTERNAL_H
+#define COORDFS_HISTORY_INTERNAL_H
+
+#include "core/history/history_ops.h"
+#include "core/state/history/history.h"
+
+/* --- answer.c --------------------------------------------------------------------------------- */
+
+struct history_inquiry {
+	const struct state *state;
+	const struct rights *rights; /* of a client's token; NULL: no limits */
+	uint64_t now_us;             /* the end of the cluster's present millisecond */
+	const Wire__HistoryQuestion *question;
+
+	/* Results. */
+	struct wire_buf *answer;      /* gets a packed HistoryAnswer, without `data` */
+	const struct core_data *data; /* borrowed from the state: the bytes to read; or NULL */
+	bool is_forbidden;            /* by `rights` */
+};
+
+/* false: the moment is not final yet, and `answer` is as it was. */
+bool history_inquire(struct history_inquiry *q);
+/* Append to a packed answer. */
+void history_answer_add(struct wire_buf *answer, const Wire__HistoryAnswer *part);
+
+/* --- read.c ----------------------------------------------------------------------------------- */
+
+struct history_read;
+
+/* Begin to collect up to `len` bytes from `offset` on. `d` is borrowed for the call. */
+struct history_read *history_read_begin(
+	struct node *n, const struct core_data *d, uint64_t offset, size_t len);
+/* ST_WAITING, ST_BYTES_LOST, or ST_OK: the bytes are appended to the answer. */
+enum status history_read_result(const struct history_read *r, struct wire_buf *answer);
+void history_read_free(struct node *n, struct history_read *r); /* accepts NULL */
+
+/* --- deliver.c -------------------------------------------------------------------------------- */
+
+/* The result borrows from `q`. */
+Wire__HistoryQuestion history_question_to_wire(const struct history_question *q);
+/* Call `done` with the answer. */
+void history_deliver(
+	const Wire__HistoryAnswer *w, uint64_t erased, core_history_fn *done, void *arg);
+
+#endif

@@ -1,0 +1,130 @@
+/*
+ * internal.h - what the files of state/history/ share, and what the rest of state/ calls.
+ *
+ *   table.c     histories, their entries and their limits
+ *   names.c     paths, the tree of names, and rings of entries
+ *   record.c    turns a command on values into entries
+ *   commands.c  sets, ends and erases a history, and advances the clock
+ *   pieces.c    keeps stored pieces for entries
+ *   view.c      reads the past
+ *   history_snapshot.c, history_restore.c, messages.c
+ */
+#ifndef COORDFS_STATE_HISTORY_INTERNAL_H
+#define COORDFS_STATE_HISTORY_INTERNAL_H
+
+#include "core/state/internal.h"
+
+#include "core/state/history/history.h"
+
+/* A piece in the store, and the number of entries that refer to it. */
+struct held_piece {
+	struct piece_key {
+		struct stored_thing thing;
+		uint64_t part;
+	} key;
+	size_t entries;
+	UT_hash_handle hh;
+};
+
+/* A path that the command being applied may change. */
+struct history_note {
+	struct history *of;          /* borrowed */
+	struct history_entry *entry; /* owned */
+	uint64_t version;            /* of the value before the command */
+};
+
+/* Exists only while there is a history. */
+struct histories {
+	struct history *all;       /* uthash; owned */
+	struct held_piece *pieces; /* uthash; owned */
+	uint64_t clock_us;
+
+	/* These are not part of the state. */
+	uint64_t due_ms;            /* no entry is too old before this steady time */
+	struct history_note *notes; /* owned; only during a command */
+	size_t n_notes, notes_cap;
+	struct history_entry *restored; /* borrowed: the last one of a snapshot so far */
+};
+
+/* --- table.c -------------------------------------------------------------------------------- */
+
+struct history *history_find(const struct state *s, struct core_name path);
+/* Add a history without entries. Its name is valid and new. */
+struct history *history_new(struct state *s, const struct history_setting *setting);
+void history_end(struct state *s, struct history *h);
+/* Are the time and the limits in their ranges? */
+bool history_limits_are_valid(const struct history_setting *setting);
+/* The time of the command being applied, in whole milliseconds. */
+uint64_t history_command_us(const struct state *s);
+/* Advance the clock to a new moment for the command being applied, and return it. */
+uint64_t history_next_moment(struct state *s);
+uint64_t history_entry_cost(const struct history_entry *e);
+/* Takes `e`, whose pieces are held, and gives it its serial and its age. */
+void history_append(struct state *s, struct history *h, struct history_entry *e);
+/* Free an entry that is in no ring, and its name unless that has another use. */
+void history_entry_free(struct state *s, struct history_entry *e);
+/* Drop the oldest entries until the limits hold. */
+void history_trim(struct state *s, struct history *h);
+void history_drop_all(struct state *s, struct history *h);
+/* Drop the entries that are older than their history keeps them. Call it before each command. */
+void histories_expire(struct state *s);
+/* Free up to `entries` entries, without hooks. Returns true when nothing is left. */
+bool histories_free_some(struct state *s, size_t entries);
+
+/* --- names.c -------------------------------------------------------------------------------- */
+
+void history_ring_push(struct history_ring *r, struct history_entry *e);
+struct history_entry *history_ring_shift(struct history_ring *r);
+
+/* Take the first part off `rest`, which is not empty. */
+struct core_name history_next_part(struct core_name *rest);
+tally_name_fn history_name_in_tally;
+struct history_name *history_name_new(struct history_name *parent, struct core_name part);
+/* Find the name of a valid path, or add it. */
+struct history_name *history_name_get(struct history *h, struct core_name path);
+/* Free the name and its parents as far as they have no use. The root stays. */
+void history_name_release(struct history_name *name);
+
+/* --- record.c ------------------------------------------------------------------------------- */
+
+/* Call these two around each command on values, if there are histories. */
+void history_before(struct state *s, const Wire__Command *cmd);
+void history_after(struct state *s, const Wire__Command *cmd, enum status st);
+
+/* --- commands.c ----------------------------------------------------------------------------- */
+
+enum status history_apply(struct state *s, const Wire__Command *cmd, uint64_t *ret_erased);
+
+/* --- pieces.c ------------------------------------------------------------------------------- */
+
+void history_hold_pieces(struct state *s, const struct history_entry *e);
+/* Give up the entry's bytes, and report the stored pieces that nothing needs any more. */
+void history_release_data(struct state *s, struct history_entry *e);
+bool history_holds_piece(const struct state *s, const struct stored *what);
+
+/* --- view.c --------------------------------------------------------------------------------- */
+
+/* The value or further name that has this path now; NULL: none. */
+struct value *history_present_name(const struct state *s, struct core_name path);
+/* What a history shows of that name. Accepts NULL. */
+struct history_view history_present(const struct state *s, const struct value *name);
+
+/* --- history_snapshot.c, history_restore.c -------------------------------------------------- */
+
+/* Write the settings, at the beginning of a snapshot. */
+void histories_put(struct state_snapshot *snap);
+/* Call before an entry is changed or dropped. */
+void history_touch(struct state *s, struct history_entry *e);
+/* Like snapshot_step_queues(), for entries. */
+bool snapshot_step_histories(struct state_snapshot *snap, struct wire_buf *out, bool *ret_skipped);
+/* Drop the entries that were kept for the snapshot. */
+void histories_thaw(struct state_snapshot *snap);
+
+/* These return false if the record is invalid. */
+bool history_restore(struct state *s, const Wire__SnapHistory *w);
+bool history_restore_entry(struct state *s, const Wire__SnapHistoryEntry *w);
+bool history_restore_bytes(struct state *s, const Wire__SnapValueBytes *w);
+/* At the end of the snapshot, put the entries in order. */
+bool histories_restore_end(struct state *s);
+
+#endif

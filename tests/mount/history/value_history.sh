@@ -1,0 +1,222 @@
+#!/usr/bin/env bash
+# value_history.sh - the past of values, as users see it: in history/ of servers and clients, in coordctl and over HTTP.
+
+# shellcheck source=tests/lib/cluster.sh
+. "$(dirname "$0")/../../lib/cluster.sh"
+# shellcheck source=tests/lib/api.sh
+. "$SOURCE/tests/lib/api.sh"
+# shellcheck source=tests/lib/ctl.sh
+. "$SOURCE/tests/lib/ctl.sh"
+
+[ "$(id -u)" = 0 ] || skip_all "needs root, to be other users"
+cluster_up 3
+mc up --clients 1 >"$work/up.log"
+chmod a+x "$work" "$cluster"
+install -D "$BUILD/coordctl" "$work/bin/coordctl"
+
+as() { setpriv --reuid "$1" --regid "$1" --clear-groups env "PATH=$work/bin:$PATH" "${@:2}"; } # UID COMMAND...
+
+keep() { mkdir "$(value 1 "$1")" && ctl history --keep 1h "$1/" "${@:2}"; } # DIRECTORY OPTION...
+
+# Stores the plain writes in the directory, and prints the time of its last change.
+moment() { # DIRECTORY
+	find "$(value 1 "$1")" -type f -exec sync {} +
+	ctl history "$1" | awk 'NR == 2 { print $1 }'
+}
+
+past() { echo "$(mnt "$1")/history/$2/$3"; } # MACHINE TIME KEY
+
+attributes() { (cd "$1" && find . -type d -printf '%p %m %U:%G\n' -o -printf '%p %y %m %U:%G %n %s %T@ %l\n' | sort); } # DIRECTORY
+
+are_equal() { diff -r --no-dereference "$1" "$2" && diff <(attributes "$1") <(attributes "$2"); } # DIRECTORY DIRECTORY
+
+fails_with() { # MESSAGE COMMAND...
+	expect_failure "${@:2}" 2>"$work/error"
+	grep -e "$1" "$work/error" || fail "${*:2}: $(cat "$work/error")"
+}
+
+fill() { # DIRECTORY
+	(
+		cd "$1" && mkdir -m 750 sub && echo 100 >limit && ln limit sub/twin && ln -s ../limit sub/link && : >empty
+		head -c 2500000 /dev/urandom >large && echo x >$'odd \xe9\n' && chown 4001:4002 empty && chmod 640 limit
+	)
+}
+
+# Checks V28.
+a_removed_directory_is_copied_back() {
+	local at machine
+	keep app
+	fill "$(value 2 app)"
+	at=$(moment app)
+	cp -a "$(value 1 app)" "$work/app"
+	echo 5 >"$(value c1 app/limit)"
+	rm -r "$(value 3 app)"
+	for machine in 1 c1; do
+		are_equal "$work/app" "$(past $machine "$at" app)"
+	done
+	expect_equal app "$(ls "$(past c1 "$at" .)")" "the kept directories"
+	cp -a "$(past c1 "$at" app)" "$(mnt c1)/cache/"
+	are_equal "$work/app" "$(value 2 app)"
+	fails_with 'Read-only' touch "$(past 1 "$at" app/limit)"
+	fails_with 'Read-only' rm "$(past 1 "$at" app/limit)"
+	fails_with 'Read-only' mkdir "$(past 1 "$at" app/new)"
+	fails_with 'Read-only' tee -a "$(past 1 "$at" app/limit)" </dev/null
+	expect_equal "cache locks queues status" "$(cd "$(mnt 1)" && echo *)" "the top of the mount"
+	(cd "$(mnt c1)/history" && TZ=UTC ctl history app/ | awk 'NR == 2 { print $1 }' | xargs -I{} find . -maxdepth 1 -name {}) | grep .
+}
+
+is_gone_by_ttl() { absent "$(value 1 moves/brief)" && ctl history moves/brief | grep expired; }
+
+# Checks V29, V30.
+each_kind_of_change_is_listed_with_its_author() {
+	local dir first
+	dir=$(value 2 moves)
+	keep moves
+	chmod 777 "$dir"
+	ctl put moves/x one
+	first=$(moment moves)
+	(umask 0 && echo two >"$(value 2 outside)" && mv "$(value 2 outside)" "$dir/x" && ln "$dir/x" "$(value 2 twin)")
+	as 4001 dd of="$(value c1 twin)" conv=fsync,notrunc status=none <<<three
+	chmod 600 "$dir/x" && sync "$dir/x"
+	mv "$dir" "$dir.old" && mv "$dir.old" "$dir"
+	rm "$dir/x"
+	ctl --json history moves/x | jq -r '.changes | reverse[] | "\(.change):\(.author.uid)"' | xargs >"$work/changes"
+	grep -E '^created:0 (written:0 )?replaced:0 attributes:0 written:4001 attributes:0 moved_away:0 moved_here:0 removed:0$' "$work/changes" ||
+		fail "the changes: $(cat "$work/changes")"
+	expect_equal one "$(ctl_on c1 get --at "$first" moves/x)" "the first value"
+	expect_equal x "$(ctl ls --at "$first" moves)" "the first listing"
+	post_body 1 /cache/write '{"key":"moves/brief","value":"x","ttl":1}'
+	wait_until 20 is_gone_by_ttl
+	ctl value run moves/service up -- true
+	expect_equal 0 "$(ctl --json history moves/service | jq '.changes | length')" "the changes of an ephemeral value"
+}
+
+# Checks V31.
+a_moment_that_is_not_there_is_an_error() {
+	local early
+	early=$(date -Is -d '1 minute ago')
+	keep young
+	fails_with 'No data' ls "$(past c1 "$early" young)"
+	fails_with 'No data' ls "$(past 1 "$(date -Is -d '1 minute')" young)"
+	fails_with 'No such file' ls "$(past 1 "$(date +%FT%T)" young)"
+	fails_with 'complete since' ctl ls --at "$early" young
+	fails_with 'future' ctl get --at "$(date -Is -d '1 minute')" young/x
+	expect_status 1 ctl history unknown/x
+	fails_with 'make it first' ctl history --keep 1h unknown/
+	fails_with 'at the top' ctl history --keep 1h young/sub
+	ctl history --keep 0 young/
+	fails_with 'No such file' ls "$(past 1 "$(date -Ins)" young)"
+}
+
+# Checks V32.
+a_full_history_drops_its_oldest_entries() {
+	local first i
+	keep busy --max-entries 3 --max-bytes 1M
+	ctl put busy/n 0
+	first=$(moment busy)
+	for i in 1 2 3 4; do
+		ctl put busy/n $i
+	done
+	expect_equal 3 "$(ctl --json history busy | jq '.changes | length')" "the entries"
+	fails_with 'No data' cat "$(past 2 "$first" busy/n)"
+	first=$(ctl history busy | sed -n 's/^The history is complete since \(.*\)\.$/\1/p')
+	expect_equal 1 "$(cat "$(past 2 "$first" busy/n)")" "the oldest value"
+	fails_with '1 GiB' ctl history --keep 1h --max-bytes 1G busy/
+}
+
+# Checks V33, V34.
+only_the_owner_reads_the_past_and_a_secret_can_be_erased() {
+	local at machine
+	install -d -o 4001 "$(value 1 team)"
+	fails_with 'only root' as 4002 coordctl history --keep 1h team/
+	as 4001 coordctl history --keep 1h team/
+	as 4001 dd of="$(value 1 team/password)" status=none <<<leaked
+	at=$(moment team)
+	chown 4002 "$(value 1 team)"
+	for machine in 1 c1; do
+		expect_equal leaked "$(as 4001 cat "$(past $machine "$at" team/password)")" "the owner's view"
+		fails_with 'Permission denied' as 4002 cat "$(past $machine "$at" team/password)"
+		expect_no_output "the moments of another user" as 4002 ls "$(mnt $machine)/history"
+	done
+	fails_with 'only root' as 4002 coordctl get --at "$at" team/password
+	fails_with 'only root' as 4002 coordctl history team/
+	fails_with 'only root' as 4002 coordctl history --keep 0 team/
+	fails_with 'only root' as 4002 coordctl history --forget team/password
+	ctl put team/password new
+	as 4001 coordctl history --forget team/password
+	for machine in 1 c1; do
+		fails_with 'No data' cat "$(past $machine "$at" team/password)"
+	done
+	fails_with erased ctl get --at "$at" team/password
+	expect_equal 7 "$(stat -c %s "$(past 2 "$at" team/password)")" "the size in the entry"
+	grep 'history.forgotten key="team/password" .* uid=4001' "$cluster/node2/coordd.log"
+	expect_failure grep -r leaked "$cluster"/node*/coordd.log
+}
+
+a_large_directory_comes_in_pages() {
+	local at
+	mkdir "$(value 1 many)"
+	(cd "$(value 1 many)" && seq 1100 | xargs -P 16 -n 70 touch && sync -- *)
+	ctl history --keep 1h many/
+	at=$(ctl --json history many | jq -r '.histories[0].since')
+	mv "$(value 1 many)" "$(value 1 elsewhere)"
+	diff <(seq 1100) <(find "$(past c1 "$at" many)" -type f -printf '%f\n' | sort -n)
+	diff <(seq 1100) <(ctl ls --at "$at" many | sort -n)
+	expect_equal 1101 "$(ctl history many/ | grep -c moved_away)" "the listed changes"
+}
+
+# Checks V35.
+a_history_survives_a_takeover_and_a_restart() {
+	local at i
+	keep lasting
+	fill "$(value 1 lasting)"
+	at=$(moment lasting)
+	cp -a "$(value 1 lasting)" "$work/lasting"
+	rm -r "$(value 1 lasting)"
+	for i in 1 c1; do (
+		cd "$(past $i "$at" lasting)" && exec 3<large
+		ctl_on $i restart
+		cmp "$work/lasting/large" - <&3
+		are_equal "$work/lasting" .
+	) done
+	ctl backup "$work/backup" # node 1 then starts from a snapshot
+	mc down
+	mc up
+	are_equal "$work/lasting" "$(past 1 "$at" lasting)"
+	are_equal "$work/lasting" "$(past c1 "$at" lasting)"
+
+	ctl restore "$work/backup" --dir "$work/noderestored" --listen "127.0.0.1:$((port + 8))"
+	"$COORDFS_COORDD" --dir "$work/noderestored" --secret-file "$cluster/secret" --http off 2>"$work/restored.log" &
+	wait_until 20 coordctl --socket "$work/noderestored/http.sock" status
+	expect_equal 100 "$(coordctl --socket "$work/noderestored/http.sock" get --at "$at" lasting/sub/link)" "the value after a restore"
+	kill $!
+	wait $!
+}
+
+# Checks V35.
+redis_keeps_former_bytes() {
+	local cluster=$work/stored at
+	command -v redis-server || skip "no redis-server"
+	mc up -n 1 --clients 1 --port $((port + 13)) --http-port $((port + 29)) --store redis
+	mkdir "$(value 1 app)"
+	ctl_on 1 history --keep 1h app/
+	head -c 300000 /dev/urandom | tee "$work/bulk" | dd of="$(value 1 app/bulk)" conv=fsync status=none
+	at=$(date -Ins)
+	cmp "$work/bulk" "$(past 1 "$at" app/bulk)"
+	dd of="$(value c1 app/bulk)" conv=fsync,notrunc status=none <<<changed
+	rm "$(value 1 app/bulk)"
+	ctl_on 1 restart
+	cmp "$work/bulk" "$(past 1 "$at" app/bulk)"
+	cmp "$work/bulk" "$(past c1 "$at" app/bulk)"
+	mc down
+}
+
+run_cases \
+	a_removed_directory_is_copied_back \
+	each_kind_of_change_is_listed_with_its_author \
+	a_moment_that_is_not_there_is_an_error \
+	a_full_history_drops_its_oldest_entries \
+	only_the_owner_reads_the_past_and_a_secret_can_be_erased \
+	a_large_directory_comes_in_pages \
+	a_history_survives_a_takeover_and_a_restart \
+	redis_keeps_former_bytes
