@@ -47,18 +47,16 @@ unsigned pause_after(
 
 	if (run->end == PAUSE_NOT_FAILED) {
 		pool->n_first = 0;
-		pool->n_second = 0;
 		*p = (struct pause){0};
 		return 0;
 	}
 	if (run->end == PAUSE_FAILED) {
 		pool->n_first += run->deliveries == 1;
-		pool->n_second += stands_in;
-		is_outage = pool->n_first > bad_jobs_max || pool->n_second > bad_jobs_max;
+		is_outage = pool->n_first > bad_jobs_max || run->unexplained > bad_jobs_max;
 	}
 	if (is_outage) { /* the failures of the other workers count too */
 		p->failures = MAX(p->failures, BAD_JOBS_MAX);
-	} else if (is_known_bad(run) && !stands_in) {
+	} else if (is_known_bad(run)) {
 		return 0;
 	}
 	p->failures++;

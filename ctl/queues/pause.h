@@ -6,10 +6,9 @@
  * have failed before: the worker still gets the others (core/queues/pauses.c), and its next success
  * ends the pause.
  *
- * So an outage soon uses up the first delivery of every job, without a pause. The second delivery
- * then stands in for the first: its failure counts as that of a new job. Longer pauses after the
- * first retries make up for the time. The queue says when that is so, because a worker that has
- * just started cannot know.
+ * So an outage soon uses up the first delivery of every job, without a pause. Longer pauses after
+ * the first retries make up for the time. The queue says how many jobs have failed in that way, so
+ * neither a restart of the worker nor a single success ends an outage.
  *
  * tests/unit/input/pause_test.c has the accidents that a change of this rule must bear.
  */
@@ -28,8 +27,7 @@ struct pause {
 
 /* Of one queue, for all workers of a pool. Initialise with zeros. */
 struct pause_pool {
-	/* Deliveries that have failed in a row: first ones, and second ones that stand in. */
-	_Atomic unsigned n_first, n_second;
+	_Atomic unsigned n_first; /* first deliveries that have failed in a row */
 };
 
 /* One run of a job. */

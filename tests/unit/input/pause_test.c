@@ -90,6 +90,7 @@ struct world {
 	uint64_t died_ms[JOBS_MAX];
 	unsigned n_dead;
 	uint64_t good_waited_ms; /* until its first run */
+	uint64_t ahead_ms;       /* the runs that have begun meanwhile, in sum */
 };
 
 /* --- the rule of 0.7.0 -------------------------------------------------------------------- */
@@ -220,6 +221,9 @@ static void begin_job(struct world *w, struct worker *k, struct job *j)
 		.began_ms = w->now_ms,
 		.ended_ms = w->now_ms + MAX(RUN_MS, fails ? w->accident->failure_ms : 0)};
 	k->next_ms = k->run.ended_ms;
+	if (good_job(w)->state == WAITING && good_job(w)->failures == 0) {
+		w->ahead_ms += k->run.ended_ms - k->run.began_ms;
+	}
 }
 
 static void end_job(struct world *w, struct worker *k)
@@ -265,7 +269,6 @@ static void restart_workers(struct world *w)
 	for (unsigned i = 0; i < w->n_workers; i++) {
 		w->workers[i].pause = (struct pause){0};
 		w->pools[w->workers[i].machine].n_first = 0;
-		w->pools[w->workers[i].machine].n_second = 0;
 	}
 }
 
@@ -354,17 +357,14 @@ static bool buries_no_more(const struct world *w, const struct world *released, 
 	return true;
 }
 
-/* The good job waits for one poll, and for runs: those of the new jobs before it, and of the
- * retries that cause no pause. With too few deliveries, the rule is that of 0.7.0. */
+/* The good job waits for one poll, for a run that is under way, and for the runs of the jobs before
+ * it in the queue. With too few deliveries, the rule is that of 0.7.0. */
 static bool waits_for_no_pause(const struct world *w, const struct world *released)
 {
-	const struct accident *a = w->accident;
-	const uint64_t runs = a->good_ms == 0 ? a->n_jobs * w->setting.max_deliveries : 1;
-
 	if (!pauses_allow_new_jobs(w->setting.max_deliveries)) {
 		return w->good_waited_ms == released->good_waited_ms;
 	}
-	return w->good_waited_ms <= POLL_MS + runs * MAX(RUN_MS, a->failure_ms);
+	return w->good_waited_ms <= POLL_MS + MAX(RUN_MS, w->accident->failure_ms) + w->ahead_ms;
 }
 
 typedef bool check_fn(const struct world *w, const struct world *released);
@@ -466,10 +466,9 @@ static void an_outage(void **state)
 	for_all_rows(accidents, ARRAY_SIZE(accidents), outage_buries_no_more);
 }
 
-/* Each success lets a pool suspect a few more jobs, here as in 0.7.0, which comes to it later. */
-static bool buries_few_more(const struct world *w, const struct world *released)
+static bool ends_with_no_more_dead(const struct world *w, const struct world *released)
 {
-	return w->n_dead <= released->n_dead + 6;
+	return w->n_dead <= released->n_dead;
 }
 
 static void one_success_does_not_end_an_outage(void **state)
@@ -477,9 +476,11 @@ static void one_success_does_not_end_an_outage(void **state)
 	static const struct accident accidents[] = {
 		{"an outage that spares one job", 100, .outage_ms = MINUTES(10),
 			.good_ms = MINUTES(5), .has_exception = true},
+		{"a short outage that spares one job", 20, .outage_ms = MINUTES(2),
+			.good_ms = SECONDS(30), .has_exception = true},
 	};
 
-	for_all_rows(accidents, ARRAY_SIZE(accidents), buries_few_more);
+	for_all_rows(accidents, ARRAY_SIZE(accidents), ends_with_no_more_dead);
 }
 
 static bool nothing_dies(const struct world *w, const struct world *released)
