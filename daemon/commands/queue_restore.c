@@ -171,7 +171,7 @@ static void count_part(struct restorer *r, const struct backup_part *part, const
 static void show_progress(struct restorer *r)
 {
 	ctl_progress("%" PRIu64 " of %" PRIu64 " jobs were sent before this. Repeat the command "
-		     "within an hour, and no job is added twice",
+		     "within an hour of its start, and no job is added twice",
 		r->sent, r->total);
 	if (meter_is_due(r->meter)) {
 		meter_update_sent(r->meter, r->sent, r->total);
