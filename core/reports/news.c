@@ -245,7 +245,7 @@ void news_forced(struct node *n, const struct lock *l, const struct session *by,
 		a.by = acts_author_of_break(n, &n->news->acts, a.name, by->node);
 		author_json(j, "author", &a.by);
 	}
-	if (a.by.token[0] != '\0') {
+	if (a.by.token[0] != '\0' && a.by.node == by->node) {
 		json_bytes(j, "token_name", a.by.token, strlen(a.by.token));
 	}
 	json_u64(j, "uid", uid);

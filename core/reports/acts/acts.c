@@ -285,27 +285,37 @@ void acts_note_notice(const struct node *n, struct acts *all, const struct appli
 		cmd->lock_break->notice) {
 		all->notices[all->n_notices++ % ACTS_NOTICES] = (struct act_notice){
 			XXH3_64bits(cmd->lock_break->name.data, cmd->lock_break->name.len),
-			author_of_command(n)};
+			cmd->lock_break->token, author_of_command(n)};
 	}
 }
 
-/* After a notice, the holder lets go by a command of its own. */
+/* After a notice, the holder lets go by a command of its own. If that names who has asked, a client
+ * is believed only with a notice for the same grant. */
 struct core_author acts_author_of_break(
 	const struct node *n, const struct acts *all, struct core_name lock, uint64_t node)
 {
 	const Wire__Command *cmd = state_command(n->state);
 	const uint64_t hash = XXH3_64bits(lock.bytes, lock.len);
+	const Wire__LockBreak *w =
+		cmd->op_case == WIRE__COMMAND__OP_LOCK_BREAK ? cmd->lock_break : NULL;
+	struct core_author sender = author_of_command(n);
 
-	if (cmd->op_case == WIRE__COMMAND__OP_LOCK_BREAK && cmd->lock_break->node == 0) {
-		return author_of_command(n);
+	if (w != NULL && w->node == 0) {
+		return sender;
 	}
 	for (uint64_t age = 1; age <= MIN(all->n_notices, ACTS_NOTICES); age++) {
 		const struct act_notice *notice =
 			&all->notices[(all->n_notices - age) % ACTS_NOTICES];
 
-		if (notice->lock == hash && notice->author.node == node) {
+		if (notice->lock == hash && notice->author.node == node &&
+			(w == NULL || (w->token != 0 && w->token == notice->token))) {
 			return notice->author;
 		}
+	}
+	if (w != NULL && sender.node != node &&
+		raft_config_find(node_members(n), sender.node) == NULL) {
+		sender.passed_on = true;
+		return sender;
 	}
 	return author_of_sender(n, node, NULL);
 }

@@ -12,7 +12,8 @@
 
 /* The announcement of a forced release. */
 struct act_notice {
-	uint64_t lock; /* a hash of its name */
+	uint64_t lock;  /* a hash of its name */
+	uint64_t token; /* as in LockBreak */
 	struct core_author author;
 };
 
