@@ -129,6 +129,9 @@ static void describe_restore(const Wire__QueuePush *w, struct act *a)
 /* No "lock.forced" follows if the holder then ends its lease, or is one of several. */
 static void describe_notice(struct acts *all, const Wire__LockBreak *w, struct act *a)
 {
+	if (w->name.len < 1 || w->name.len > CORE_NAME_MAX) {
+		return; /* a notice succeeds with any name */
+	}
 	a->audit.event = "lock.break_announced";
 	a->audit.field = "lock";
 	a->audit.name = (struct core_name){w->name.data, w->name.len};
