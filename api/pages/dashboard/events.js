@@ -35,7 +35,11 @@ const sentences = {
 	'token.created': (e) => [actor(e), ' has made the token ', name(e.name)],
 	'token.revoked': (e) => [actor(e), e.which === 'old' ? ' has revoked the old tokens of ' : ' has revoked the token ', name(e.name)],
 	'backup.saved': (e) => [actor(e), ' has saved a backup'],
+	'backup.not_saved': (e) => [actor(e), ' could not save a backup at its destination'],
+	'secret.rotated': (e) => [name(machine(e)), ' has taken the step ', name(e.step), ' in a change of the cluster secret'],
 	'node.restart_asked': (e) => [actor(e), ' has asked for a restart'],
+	'log.level_asked': (e) => [actor(e), ' has set the log level to ', name(e.level)],
+	'salvage.asked': (e) => [actor(e), ' has asked for a salvage'],
 	'directory.removed': (e) => [actor(e), ' has removed a directory ', name(e.key || '')],
 	'access.denied': (e) => [actor(e), ' was refused, as it lacks ', name(e.needs)],
 	'lock.deadlock': (e) => [`${count(e.length, 'program', 'programs')} would wait for each other: `,
@@ -65,7 +69,7 @@ const sentences = {
 };
 
 /** @param {Event} e */
-const isBad = (e) => /lost|deadlock|forced|dead_letter|reader_failed/.test(e.event) || (e.why === 'expired' && e.event !== 'client.left') || e.leader === 0 || e.low === true;
+const isBad = (e) => /lost|deadlock|forced|dead_letter|reader_failed|not_saved/.test(e.event) || (e.why === 'expired' && e.event !== 'client.left') || e.leader === 0 || e.low === true;
 
 /**
  * Events of later releases have no sentence yet.
