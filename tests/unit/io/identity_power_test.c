@@ -29,7 +29,7 @@ static void draw_uuid(uint8_t uuid[16])
 /* A condemned identity cannot be loaded: see identity_test.c. */
 static struct identity draw_identity(uint64_t id)
 {
-	struct identity i = {id, {0}, draw(2) == 0, false, {0}, {{.id = 0}}, 0};
+	struct identity i = {id, {0}, draw(2) == 0, false, {0}, {{.id = 0}}, 0, {0}};
 
 	draw_uuid(i.uuid);
 	i.n_owners = 1 + draw(5);
@@ -40,6 +40,12 @@ static struct identity draw_identity(uint64_t id)
 		draw_uuid(i.owners[k].uuid);
 		assert_int_equal(
 			identity_add_server(&i.servers, id + k, addr, draw(k + 1) == 0), 0);
+	}
+	if (draw(2) == 0) {
+		raft_config_insert(&i.moves, &(struct raft_server){.id = id,
+						     .addr = "moved:1",
+						     .move = 1 + draw(UINT32_MAX),
+						     .arrived = draw(UINT32_MAX)});
 	}
 	return i;
 }
@@ -55,6 +61,13 @@ static void assert_identity(const struct identity *got, const struct identity *s
 		assert_int_equal(got->servers.servers[k].id, stored->servers.servers[k].id);
 		assert_int_equal(got->servers.servers[k].voter, stored->servers.servers[k].voter);
 		assert_string_equal(got->servers.servers[k].addr, stored->servers.servers[k].addr);
+	}
+	assert_int_equal(got->moves.n, stored->moves.n);
+	for (size_t k = 0; k < got->moves.n; k++) {
+		assert_int_equal(got->moves.servers[k].id, stored->moves.servers[k].id);
+		assert_int_equal(got->moves.servers[k].move, stored->moves.servers[k].move);
+		assert_int_equal(got->moves.servers[k].arrived, stored->moves.servers[k].arrived);
+		assert_string_equal(got->moves.servers[k].addr, stored->moves.servers[k].addr);
 	}
 }
 
