@@ -116,18 +116,16 @@ static enum status refusal(const struct history_inquiry *q, const struct history
 		       : ST_DENIED;
 }
 
-/* The first history from `h` on that the asker may read; NULL: none. */
-static const struct history *readable_from(const struct history_inquiry *q, const struct history *h)
+/* The next history that the asker may read, or with NULL the first one. NULL: none. */
+static const struct history *readable(const struct history_inquiry *q, const struct history *after)
 {
+	const struct history *h = after != NULL ? after->hh.next : state_histories(q->state);
+
 	while (h != NULL && refusal(q, h) != ST_OK) {
 		h = h->hh.next;
 	}
 	return h;
 }
-
-#define EACH_READABLE(q, h)                                                                        \
-	for (const struct history *h = readable_from(q, state_histories((q)->state)); h != NULL;   \
-		h = readable_from(q, h->hh.next))
 
 /* The history of the question's path. NULL: the answer says why not. */
 static const struct history *history_asked(struct history_inquiry *q)
@@ -337,8 +335,7 @@ static void answer_path(struct history_inquiry *q, const struct history *h)
  * out would say that it did not exist. */
 static void list_kept(const struct history_inquiry *q)
 {
-	EACH_READABLE(q, h)
-	{
+	for (const struct history *h = readable(q, NULL); h != NULL; h = readable(q, h)) {
 		struct history_stat stat = {HISTORY_DIRECTORY};
 
 		if (lack_of(q, h) == HISTORY_MISSES_) {
@@ -383,8 +380,7 @@ static uint64_t moment_before(const struct history_inquiry *q, uint64_t time_us)
 {
 	uint64_t latest_us = 0;
 
-	EACH_READABLE(q, h)
-	{
+	for (const struct history *h = readable(q, NULL); h != NULL; h = readable(q, h)) {
 		const size_t n = history_ring_until(&h->entries, time_us - 1);
 
 		if (n > 0) {
@@ -410,8 +406,7 @@ static void list_moments(const struct history_inquiry *q)
 static bool inquire_of_all(const struct history_inquiry *q)
 {
 	if (q->question->ask == HISTORY_ASK_CHANGES) {
-		EACH_READABLE(q, h)
-		{
+		for (const struct history *h = readable(q, NULL); h != NULL; h = readable(q, h)) {
 			add_setting(q, h);
 		}
 	} else if (q->question->ask == HISTORY_ASK_MOMENTS) {
@@ -419,7 +414,7 @@ static bool inquire_of_all(const struct history_inquiry *q)
 	} else if (q->question->ask == HISTORY_ASK_READ) {
 		(void)refuse(q, ST_IS_DIR);
 	} else if (any_has_moment(q) && q->question->ask == HISTORY_ASK_LIST) {
-		if (!is_final(q) && readable_from(q, state_histories(q->state)) != NULL) {
+		if (!is_final(q) && readable(q, NULL) != NULL) {
 			return false;
 		}
 		list_kept(q);

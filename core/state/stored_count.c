@@ -15,6 +15,9 @@ static uint64_t bytes_of(const Wire__SnapRecord *w)
 
 	if (w->record_case == WIRE__SNAP_RECORD__RECORD_VALUE_BYTES && !w->value_bytes->draft) {
 		bytes = w->value_bytes->stored;
+	} else if (w->record_case == WIRE__SNAP_RECORD__RECORD_HISTORY_BYTES) {
+		bytes = w->history_bytes
+				->stored; /* also pieces that it shares with a later version */
 	} else if (w->record_case == WIRE__SNAP_RECORD__RECORD_MESSAGES) {
 		for (size_t i = 0; i < MIN(w->messages->n_numbers, w->messages->n_lens); i++) {
 			bytes += w->messages->numbers[i] != 0 ? w->messages->lens[i] : 0;
