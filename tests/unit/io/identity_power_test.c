@@ -44,7 +44,7 @@ static struct identity draw_identity(uint64_t id)
 	if (draw(2) == 0) {
 		raft_config_insert(&i.moves, &(struct raft_server){.id = id,
 						     .addr = "moved:1",
-						     .move = 1 + draw(UINT32_MAX),
+						     .move = UINT32_MAX + draw(UINT32_MAX),
 						     .arrived = draw(UINT32_MAX)});
 	}
 	return i;

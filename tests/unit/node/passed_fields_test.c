@@ -135,8 +135,9 @@ static void a_receipt_and_its_result_arrive_whole(void **state)
 		{".result", 0, CORE_RESULT_CUT},
 		{".found", 1, 1},
 		{".queue .ids .name QueueReceiptResult.ttl_ms"},
-		{".again", .is_left_out = true},            /* is no result */
-		{".node .id .age_ms", .is_left_out = true}, /* only in listings of workers */
+		{".again", .is_left_out = true}, /* is no result */
+		{".node .id .age_ms .pause_ms",
+			.is_left_out = true}, /* only in listings of workers */
 		{NULL},
 	};
 
