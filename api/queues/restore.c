@@ -5,7 +5,7 @@
  */
 #include <microhttpd.h>
 
-#include "include/coordfs/queue_restore.h"
+#include "include/coordfs/backup.h"
 #include "api/internal.h"
 
 struct restoring {

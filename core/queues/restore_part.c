@@ -1,12 +1,12 @@
 /*
- * restore_part.c - adds one part of a queue of a backup: see coordfs/queue_restore.h.
+ * restore_part.c - adds one part of a queue of a backup: see coordfs/backup.h.
  *
  * Happy path: a look fetches the bytes that the backup lacks from the store, and one push adds the
  * jobs that have bytes. The push stores these anew, because a sweep may drop the old ones any time.
  *
  * Failures: the status of the look or the push ends it. The caller may send the part again.
  */
-#include "include/coordfs/queue_restore.h"
+#include "include/coordfs/backup.h"
 
 #include <stdio.h>
 

@@ -8,7 +8,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "include/coordfs/queue_restore.h"
+#include "include/coordfs/backup.h"
 #include "include/coordfs/util.h"
 #include "core/state/backlog/backlog.h"
 #include "core/state/queues/queue.h"
