@@ -25,15 +25,12 @@ static int errno_of_answer(const struct history_answer *a)
 
 static void on_answer(void *arg, const struct history_answer *a);
 static void on_signal(struct interruption *i);
-static void on_overdue(fuse_req_t req, void *data);
 
 static void ask(struct history_request *r)
 {
 	r->op = core_history_ask(r->fs->o.core, &r->question, on_answer, r);
 	r->interruption = (struct interruption){0};
-	r->timeout = (struct timeout){0};
 	interruption_begin(r->fs, r->req, &r->interruption, on_signal);
-	timeout_begin(r->fs, &r->timeout, r->req, on_overdue, r);
 }
 
 /* core_history_fn */
@@ -43,7 +40,6 @@ static void on_answer(void *arg, const struct history_answer *a)
 
 	fuse_req_interrupt_func(r->req, NULL, NULL);
 	interruption_end(&r->interruption);
-	timeout_end(r->fs, &r->timeout);
 	if (a->status != ST_OK) {
 		if (r->listing != NULL) {
 			r->listing->n = 0; /* the next READDIR begins again */
@@ -53,6 +49,7 @@ static void on_answer(void *arg, const struct history_answer *a)
 		ask(r);
 		return;
 	}
+	timeout_end(r->fs, &r->timeout);
 	DL_DELETE(r->fs->history_state->requests, r);
 	free(r);
 }
@@ -91,6 +88,7 @@ void history_request(const struct history_request *want)
 	*r = *want;
 	r->question.path.bytes = memcpy(r->path, path.bytes, path.len);
 	DL_APPEND(r->fs->history_state->requests, r);
+	timeout_begin(r->fs, &r->timeout, r->req, on_overdue, r); /* for all pages together */
 	ask(r);
 }
 
