@@ -23,7 +23,7 @@
 struct history_inode {
 	struct inode inode;
 	uint64_t nlookup;
-	uint64_t used_ms; /* uv_now() at the last lookup */
+	uint64_t used_ms; /* uv_now() at the last lookup of it, or request about it */
 	struct history_stat stat;
 	size_t path_len;   /* 0: history/, or the directory of a moment */
 	UT_hash_handle hh; /* history_state->inodes, by `at_us` and `path` */

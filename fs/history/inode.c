@@ -14,6 +14,9 @@
 /* A script may ask for a new moment each second, so the kernel is told to drop names that no path
  * has used for so long. Arbitrary. */
 #define UNUSED_MS (10 * UINT64_C(60000))
+/* Any user can name millions of moments in that time. So among many inodes, it is shorter. */
+#define MANY_INODES 100000u
+#define UNUSED_AMONG_MANY_MS UINT64_C(5000)
 
 mode_t history_file_type(const struct history_stat *stat)
 {
@@ -124,8 +127,10 @@ void history_reply_entry(struct fs *fs, fuse_req_t req, uint64_t at_us, struct c
 /* The pruner asks an inode for "." before it drops that inode's last name. */
 bool history_has_name(struct fs *fs, struct inode *dir, const char *name)
 {
-	return strcmp(name, ".") == 0 &&
-	       uv_now(fs->loop) - history_inode_of(dir)->used_ms < UNUSED_MS;
+	const bool are_many = HASH_COUNT(fs->history_state->inodes) > MANY_INODES;
+	const uint64_t unused_ms = uv_now(fs->loop) - history_inode_of(dir)->used_ms;
+
+	return strcmp(name, ".") == 0 && unused_ms < (are_many ? UNUSED_AMONG_MANY_MS : UNUSED_MS);
 }
 
 void history_inodes_free(struct fs *fs)

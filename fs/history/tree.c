@@ -18,9 +18,10 @@ static const struct history_stat plain_dir = {HISTORY_DIRECTORY};
 static struct history_request request_of(struct fs *fs, fuse_req_t req, struct inode *inode,
 	enum history_ask ask, history_reply_fn *reply)
 {
-	const struct history_inode *h = history_inode_of(inode);
+	struct history_inode *h = history_inode_of(inode);
 	const uid_t uid = fuse_req_ctx(req)->uid;
 
+	h->used_ms = uv_now(fs->loop); /* nobody looks up a working directory */
 	return (struct history_request){.fs = fs,
 		.req = req,
 		.reply = reply,
