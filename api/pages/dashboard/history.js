@@ -44,16 +44,28 @@ const row = (change) => el('tr', {}, el('td', {title: change.time}, moment(Date.
 	el('td', {}, el('button', {'data-key': change.time, click: () => compare(change)}, 'Compare')));
 
 /**
+ * The list of histories comes first: a question about a key that a token's rules forbid is logged as a refusal.
+ * @param {string} key @returns {Promise<any>} null: the reader may use no history of the key
+ */
+async function changesOf(key) {
+	const {histories} = await askJson('/history/changes', {});
+	return histories.some((/** @type {{key: string}} */ h) => key.startsWith(`${h.key}/`)) ? askJson('/history/changes', {key}) : null;
+}
+
+function clear() {
+	chosen = null;
+	['value-history', 'value-changes', 'value-comparison'].forEach((id) => show(id));
+}
+
+/**
  * Most values have no history, and most users may not read one, so a refusal shows nothing.
  * @param {string | null} key null: the dialog is closed
  */
 export async function showHistory(key) {
-	if (key !== openKey) {
-		openKey = key;
-		chosen = null;
-		['value-history', 'value-changes', 'value-comparison'].forEach((id) => show(id));
-	}
-	const answer = key?.includes('/') && await askJson('/history/changes', {key}).catch(() => null);
+	if (key !== openKey) clear();
+	openKey = key;
+	const answer = key?.includes('/') && await changesOf(key).catch(() => false);
+	if (answer === null && key === openKey) clear(); // the history may have ended
 	if (!answer || key !== openKey) return;
 	const changes = answer.changes.filter((/** @type {Change} */ change) => change.key === key);
 	const since = moment(Date.parse(answer.histories[0].since));
