@@ -573,6 +573,26 @@ static void greet(struct redis_link *l)
 
 /* --- the beginning of a connection ---------------------------------------------------------- */
 
+static bool leads_to_this_machine(const uv_tcp_t *tcp)
+{
+	union {
+		struct sockaddr any;
+		struct sockaddr_in v4;
+		struct sockaddr_in6 v6;
+	} own = {0}, peer = {0};
+	int own_len = sizeof own, peer_len = sizeof peer;
+
+	if (uv_tcp_getsockname(tcp, &own.any, &own_len) < 0 ||
+		uv_tcp_getpeername(tcp, &peer.any, &peer_len) < 0) {
+		return false;
+	}
+	if (peer.any.sa_family == AF_INET6) {
+		return IN6_ARE_ADDR_EQUAL(&own.v6.sin6_addr, &peer.v6.sin6_addr);
+	}
+	return own.v4.sin_addr.s_addr == peer.v4.sin_addr.s_addr ||
+	       ntohl(peer.v4.sin_addr.s_addr) >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET;
+}
+
 static void on_connected(uv_connect_t *connect, int status)
 {
 	struct redis_link *l = connect->data;
@@ -588,6 +608,7 @@ static void on_connected(uv_connect_t *connect, int status)
 		l->refuses = status == UV_ECONNREFUSED;
 		return;
 	}
+	l->is_here = leads_to_this_machine(&l->tcp);
 	(void)uv_tcp_nodelay(&l->tcp, 1); /* works without, only slower */
 	if (l->events->trust == NULL) {
 		greet(l);

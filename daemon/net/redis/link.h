@@ -87,6 +87,7 @@ struct redis_link {
 	bool shows_settings; /* it has answered CONFIG GET, so it is asked again */
 	bool unsafe;         /* by these settings, a crash loses acknowledged data */
 	bool refuses;        /* the last attempt has found that nothing listens there */
+	bool is_here;        /* the last connection has led to this machine */
 	char trouble[REDIS_TROUBLE_BYTES]; /* why it is not up; "": the first attempt goes on */
 	char run_id[REDIS_RUN_ID_BYTES];
 	/* Only with REDIS_WANTS_ROLE: */

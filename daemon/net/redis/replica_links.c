@@ -63,6 +63,25 @@ static struct redis_link *link_to(struct redis *r, struct redis_link **unused, c
 	return l;
 }
 
+static bool is_loopback(const char *addr)
+{
+	static const char *const starts[] = {"127.", "[::1]:", "[::ffff:127.", "localhost:"};
+
+	for (size_t i = 0; i < ARRAY_SIZE(starts); i++) {
+		if (strncmp(addr, starts[i], strlen(starts[i])) == 0) {
+			return true;
+		}
+	}
+	return false;
+}
+
+/* Does a master on another machine list its own loopback? Here, any user could listen at that
+ * address, and would get the password. */
+static bool is_misleading(const struct redis_link *master, const char *addr)
+{
+	return is_loopback(addr) && !master->is_here && !is_loopback(master->addr);
+}
+
 static bool is_same_server(const struct redis_link *a, const struct redis_link *b)
 {
 	return a->run_id[0] != '\0' && strcmp(a->run_id, b->run_id) == 0;
@@ -79,6 +98,11 @@ static bool follows_another(const struct redis_link *l, const struct redis_link 
 static const char *obstacle(const struct redis_link *master, const struct redis_replica *replica,
 	const struct redis_link *l)
 {
+	if (is_misleading(master, replica->addr)) {
+		return master->step == LINK_UP ? "its address is the loopback of another machine: "
+						 "set replica-announce-ip"
+					       : "";
+	}
 	if (l == NULL) {
 		return "its master lists no valid address";
 	}
@@ -148,7 +172,9 @@ static void ask_replicas_of(struct redis *r, struct redis_link *master, struct r
 	struct redis_replica *replica, *next;
 
 	LL_FOREACH_SAFE (master->replicas.all, replica, next) {
-		const struct redis_link *l = link_to(r, unused, replica->addr);
+		const struct redis_link *l = is_misleading(master, replica->addr)
+						     ? NULL
+						     : link_to(r, unused, replica->addr);
 
 		take_answer(r, master, replica, l);
 		if (master->step == LINK_UP && l != NULL && l->step == LINK_UP && !l->replica) {
@@ -164,7 +190,7 @@ void redis_replica_links_adopt(struct redis *r, struct redis_link *former_master
 	struct redis_replica *replica;
 
 	LL_FOREACH (former_master->replicas.all, replica) {
-		if (replica->behind) {
+		if (replica->behind && !is_misleading(former_master, replica->addr)) {
 			struct redis_replica *orphan =
 				redis_replicas_add(&r->orphans, replica->addr);
 
