@@ -342,6 +342,12 @@ static void on_durability(void *arg, const redisReply *reply)
 			   strcmp(redis_field(reply, "no-appendfsync-on-rewrite", ""), "yes") == 0);
 }
 
+static bool is_loading(const redisReply *info)
+{
+	return redis_info_field(info, "loading")[0] == '1' ||
+	       redis_info_field(info, "async_loading")[0] == '1';
+}
+
 /* Where CONFIG is disabled, INFO still says whether there is an append-only file. A replica has
  * none while it loads the data of its master. */
 static void on_persistence(void *arg, const redisReply *reply)
@@ -349,7 +355,7 @@ static void on_persistence(void *arg, const redisReply *reply)
 	struct redis_link *l = arg;
 
 	if (reply != NULL && !l->shows_settings &&
-		(l->wanted != REDIS_WANTS_ROLE || redis_info_field(reply, "loading")[0] != '1')) {
+		(l->wanted != REDIS_WANTS_ROLE || !is_loading(reply))) {
 		set_unsafe(l, reply->type == REDIS_REPLY_STRING &&
 				      strstr(reply->str, "aof_enabled:0") != NULL);
 	}
