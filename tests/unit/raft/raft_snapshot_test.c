@@ -71,6 +71,30 @@ static void a_follower_without_room_for_entries_gets_the_snapshot(void **state)
 	assert_all_applied(f, raft_last_index(raft_of(f, 1)));
 }
 
+/* Server 3 is short of room, but has acknowledged nothing only because it was away. */
+static void a_follower_without_room_for_the_snapshot_gets_the_entries(void **state)
+{
+	struct fixture *f = *state;
+
+	elect(f, 1);
+	raft_set_readonly(raft_of(f, 3), true, f->now);
+	pass(f, 500);
+	isolate(f, 3);
+	propose_many(f, 1, 3);
+	take_snapshot(f, 1);
+	pass(f, 6 * (uint64_t)f->options.election_timeout_ms);
+	heal(f);
+	f->muted[RAFT_SNAPSHOT_REQ] = true;
+	pass(f, 500);
+	tell(f, 1,
+		(struct raft_msg){.kind = RAFT_SNAPSHOT_RESP,
+			.from = 3,
+			.term = raft_term(raft_of(f, 1)),
+			.index = raft_snapshot_index(raft_of(f, 1))});
+	pass(f, 500);
+	assert_all_applied(f, raft_last_index(raft_of(f, 1)));
+}
+
 static void a_follower_whose_disk_is_only_slow_gets_no_snapshot(void **state)
 {
 	stall_3(*state, false);
@@ -428,6 +452,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		T(a_snapshot_lets_go_of_older_entries_but_the_trailing),
 		T(a_follower_without_room_for_entries_gets_the_snapshot),
+		T(a_follower_without_room_for_the_snapshot_gets_the_entries),
 		T(a_follower_whose_disk_is_only_slow_gets_no_snapshot),
 		T(the_trailing_entries_have_a_limit_of_bytes),
 		T(who_is_too_far_behind_gets_a_snapshot),
