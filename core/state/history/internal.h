@@ -80,7 +80,8 @@ struct history_entry *history_ring_shift(struct history_ring *r);
 struct core_name history_next_part(struct core_name *rest);
 tally_name_fn history_name_in_tally;
 struct history_name *history_name_new(struct history_name *parent, struct core_name part);
-/* Find the name of a valid path, or add it. */
+/* Find the name of a part in `dir`, or of a valid path, or add it. */
+struct history_name *history_name_get_in(struct history_name *dir, struct core_name part);
 struct history_name *history_name_get(struct history *h, struct core_name path);
 /* Free the name and its parents as far as they have no use. The root stays. */
 void history_name_release(struct history_name *name);

@@ -187,16 +187,20 @@ const struct history_name *history_name(const struct history *h, struct core_nam
 	return name;
 }
 
+struct history_name *history_name_get_in(struct history_name *dir, struct core_name part)
+{
+	struct history_name *child = child_of(dir, part);
+
+	return child != NULL ? child : history_name_new(dir, part);
+}
+
 struct history_name *history_name_get(struct history *h, struct core_name path)
 {
 	struct history_name *name = h->root;
 
 	(void)history_next_part(&path); /* that of the root */
 	while (path.len > 0) {
-		const struct core_name part = history_next_part(&path);
-		struct history_name *child = child_of(name, part);
-
-		name = child != NULL ? child : history_name_new(name, part);
+		name = history_name_get_in(name, history_next_part(&path));
 	}
 	return name;
 }

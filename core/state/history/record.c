@@ -9,21 +9,65 @@
 
 #include "core/state/author.h"
 
+/* --- the present of paths ------------------------------------------------------------------- */
+
+/* The path that was looked up last. A move goes through its tree in order, so the next path is a
+ * few steps away, however deep both are. */
+struct trail {
+	const struct history_name *name; /* NULL: the top of cache/ */
+	const struct value *found;       /* the last part of the path that exists */
+	size_t missing;                  /* the number of parts behind that */
+};
+
+static struct trail trail_at_top(const struct state *s)
+{
+	return (struct trail){.found = value_find(s, CORE_CACHE_ROOT)};
+}
+
+static struct value *trail_enter(const struct state *s, struct trail *t, struct core_name part)
+{
+	struct value *v = t->missing == 0 ? value_child(s, t->found->file, part) : NULL;
+
+	t->found = v != NULL ? v : t->found;
+	t->missing += v == NULL;
+	return v;
+}
+
+/* Like history_present_name(). */
+static struct value *present_of(
+	const struct state *s, struct trail *t, const struct history_name *name)
+{
+	for (; t->name != NULL && t->name != name->parent; t->name = t->name->parent) {
+		if (t->missing > 0) {
+			t->missing--;
+		} else {
+			t->found = t->found->dir;
+		}
+	}
+	if (t->name != name->parent) {
+		struct history_path dir;
+
+		history_path_of(name->parent, &dir);
+		for (struct core_name rest = history_path_name(&dir); rest.len > 0;) {
+			(void)trail_enter(s, t, history_next_part(&rest));
+		}
+	}
+	t->name = name;
+	return trail_enter(s, t, (struct core_name){name->bytes, name->len});
+}
+
 /* --- before the command --------------------------------------------------------------------- */
 
-static void note(struct state *s, struct history *h, const struct history_path *path)
+static void note(
+	struct state *s, struct history *h, struct history_name *name, struct value *present)
 {
 	struct histories *all = s->histories;
-	struct value *present;
-	struct history_name *name;
 	struct history_entry *e;
 	struct history_view was;
 
-	name = history_name_get(h, history_path_name(path));
 	if (name->noted) {
 		return;
 	}
-	present = history_present_name(s, history_path_name(path));
 	was = history_present(s, present);
 	name->noted = true;
 	h->n_noted++;
@@ -80,16 +124,24 @@ static void note_place(
 	struct history_path path;
 	struct history *h = locate(s, dir, name, &path);
 	const struct value *v = top;
+	struct history_name *above = NULL; /* of the directory of `v`; NULL: `v` is `top` */
+	struct trail trail = trail_at_top(s);
 
 	while (h != NULL && !overflows(h)) {
-		note(s, h, &path);
+		struct history_name *at = above == NULL
+						  ? history_name_get(h, history_path_name(&path))
+						  : history_name_get_in(above, value_name(v));
+
+		note(s, h, at, present_of(s, &trail, at));
 		if (v != NULL && v->rare->children != NULL &&
 			history_path_enter(&path, value_name(v->rare->children))) {
 			v = v->rare->children;
+			above = at;
 			continue;
 		}
 		for (; v != top && v->dir_next == NULL; v = v->dir) {
 			history_path_leave(&path);
+			above = above->parent;
 		}
 		if (v == top) {
 			return;
@@ -207,19 +259,16 @@ static enum history_change change_of(const struct state *s, const Wire__Command 
 	return HISTORY_CHANGES_;
 }
 
-/* Fill in what has happened to the path. false: nothing has. */
-static bool describe(const struct state *s, const Wire__Command *cmd, const struct history_note *n)
+/* Fill in what has happened to the path. */
+static void describe(const struct state *s, const Wire__Command *cmd, const struct history_note *n,
+	struct trail *trail)
 {
 	struct history_entry *e = n->entry;
-	struct history_path path;
-	struct history_stat is;
+	const struct history_stat is = history_present(s, present_of(s, trail, e->name)).stat;
 
-	history_path_of(e->name, &path);
-	is = history_present(s, history_present_name(s, history_path_name(&path))).stat;
 	e->change = change_of(s, cmd, n, &is);
 	e->type = is.type != HISTORY_NOTHING ? is.type : e->was.type;
 	e->size = is.type != HISTORY_NOTHING ? is.size : e->was.size;
-	return e->change != HISTORY_CHANGES_;
 }
 
 /* All entries of a command have one moment, also in several histories. */
@@ -234,13 +283,17 @@ static uint64_t moment_of(struct state *s, uint64_t *moment_us)
 void history_after(struct state *s, const Wire__Command *cmd, enum status st)
 {
 	struct histories *all = s->histories;
+	struct trail trail = trail_at_top(s);
 	uint64_t moment_us = 0;
 
+	for (size_t i = 0; i < all->n_notes; i++) { /* before names are freed */
+		describe(s, cmd, &all->notes[i], &trail);
+	}
 	for (size_t i = 0; i < all->n_notes; i++) {
 		const struct history_note *n = &all->notes[i];
 
 		n->entry->name->noted = false;
-		if (!overflows(n->of) && describe(s, cmd, n)) {
+		if (!overflows(n->of) && n->entry->change != HISTORY_CHANGES_) {
 			n->entry->time_us = moment_of(s, &moment_us);
 			n->entry->author = state_author(s);
 			history_append(s, n->of, n->entry);
