@@ -8,6 +8,7 @@
 #include "core/state/history/internal.h"
 
 #include "core/state/author.h"
+#include "core/state/values/data.h"
 
 /* --- the present of paths ------------------------------------------------------------------- */
 
@@ -232,6 +233,36 @@ static enum history_change departure_of(const Wire__Command *cmd)
 	return HISTORY_REMOVED;
 }
 
+/* Both have the same size. A piece in the store equals only itself. */
+static bool have_same_piece(const struct core_data *a, const struct core_data *b, size_t i)
+{
+	const uint64_t offset = (uint64_t)i * CORE_DATA_PIECE;
+	struct data_place of_a, of_b;
+	const bool a_is_away = data_piece_is_away(a, i, &of_a);
+	const bool b_is_away = data_piece_is_away(b, i, &of_b);
+	const void *in_a = "", *in_b = "";
+	size_t len;
+
+	if (a_is_away || b_is_away) {
+		return a_is_away && b_is_away && of_a.len == of_b.len &&
+		       of_a.stored.part == of_b.stored.part &&
+		       of_a.stored.thing.number == of_b.stored.thing.number &&
+		       of_a.stored.thing.incarnation == of_b.stored.thing.incarnation;
+	}
+	len = core_data_span(a, offset, &in_a);
+	return core_data_span(b, offset, &in_b) == len && memcmp(in_a, in_b, len) == 0;
+}
+
+static bool have_same_bytes(const struct core_data *a, const struct core_data *b)
+{
+	size_t i = a != b ? data_next_change(a, b, 0) : a->n;
+
+	while (i < a->n && have_same_piece(a, b, i)) {
+		i = data_next_change(a, b, i + 1);
+	}
+	return i == a->n;
+}
+
 /* HISTORY_CHANGES_: the path is as it was. */
 static enum history_change change_of(const struct state *s, const Wire__Command *cmd,
 	const struct history_note *n, const struct history_stat *is)
@@ -255,6 +286,11 @@ static enum history_change change_of(const struct state *s, const Wire__Command 
 	if (was->mode != is->mode || was->uid != is->uid || was->gid != is->gid ||
 		was->links != is->links || was->mtime_ns != is->mtime_ns) {
 		return HISTORY_ATTRIBUTES;
+	}
+	/* The writer chooses the version and the mtime, so these prove nothing. */
+	if (cmd->op_case == WIRE__COMMAND__OP_VALUE_WRITE && is->type != HISTORY_DIRECTORY &&
+		!have_same_bytes(n->entry->data, value_find(s, is->file)->data)) {
+		return HISTORY_WRITTEN;
 	}
 	return HISTORY_CHANGES_;
 }

@@ -439,6 +439,39 @@ static void a_history_stays_with_its_first_owner(void **state)
 	assert_int_equal(ASK(f, LIST, "", {7}, .at_us = now(f)).n_items, 1);
 }
 
+/* Checks V29. */
+static void a_write_that_keeps_the_version_is_recorded(void **state)
+{
+	struct state_fixture *f = *state;
+	const uint64_t first_us = keep_app(f);
+	const struct value *v = value_at(f, "app/x");
+	Wire__ValueBytes bytes = WIRE__VALUE_BYTES__INIT, *list = &bytes;
+	Wire__ValueWrite op = WIRE__VALUE_WRITE__INIT;
+	Wire__ValueAttr attr = WIRE__VALUE_ATTR__INIT;
+
+	bytes.data = bytes_of("two");
+	attr.mode = v->mode;
+	attr.mtime_ns = v->mtime_ns;
+	op.file = v->file;
+	op.begin = op.end = true;
+	op.size = bytes.data.len;
+	op.n_bytes = 1;
+	op.bytes = &list;
+	op.version = v->version;
+	op.attr = &attr;
+	for (unsigned i = 0; i < 2; i++) { /* the second one changes nothing */
+		Wire__Command cmd = command_of(f, 1);
+
+		op.revision = v->revision + 1;
+		cmd.op_case = WIRE__COMMAND__OP_VALUE_WRITE;
+		cmd.value_write = &op;
+		apply(f, &cmd);
+		assert_status(f, ST_OK);
+		assert_int_equal(history_at(f, "app")->setting.entries, 1);
+	}
+	assert_was(f, "app/x", first_us, "one");
+}
+
 /* Checks V34. */
 static void forgetting_finds_the_bytes_under_their_former_name(void **state)
 {
@@ -491,6 +524,7 @@ int main(void)
 		unit_test_with_state(all_limits_together_have_a_limit),
 		unit_test_with_state(names_and_changes_come_in_pages),
 		unit_test_with_state(a_history_stays_with_its_first_owner),
+		unit_test_with_state(a_write_that_keeps_the_version_is_recorded),
 		unit_test_with_state(forgetting_finds_the_bytes_under_their_former_name),
 		unit_test_with_state(links_are_followed_only_within_the_kept_directory),
 	};
