@@ -21,6 +21,9 @@
 #define PAGE_BYTES_MAX (1u << 20)
 #define LINKS_MAX 40u    /* as in Linux */
 #define STEPS_MAX 16384u /* parts of a path with its links; arbitrary */
+/* Each step looks up the path so far; this limits the sum of their lengths. The longest path fits
+ * if it has up to 250 parts. */
+#define WALKED_BYTES_MAX (1u << 20)
 
 /* --- parts of the answer ---------------------------------------------------------------------- */
 
@@ -207,6 +210,7 @@ struct resolution {
 	struct history_path *path;       /* the part that is resolved */
 	char rest[2 * HISTORY_PATH_MAX]; /* the part that is not, from `at` on */
 	size_t at;
+	size_t walked_bytes;
 	unsigned links;
 };
 
@@ -248,7 +252,9 @@ static bool step(const struct history_inquiry *q, const struct history *h, struc
 		history_path_leave(r->path);
 		return r->path->len > 0 || miss(q, HISTORY_BAD_LINK);
 	}
-	if (part.len > CORE_NAME_MAX || !history_path_enter(r->path, part)) {
+	r->walked_bytes += r->path->len;
+	if (r->walked_bytes > WALKED_BYTES_MAX || part.len > CORE_NAME_MAX ||
+		!history_path_enter(r->path, part)) {
 		return refuse(q, ST_TOO_BIG);
 	}
 	view = view_of(q, h, r->path);
