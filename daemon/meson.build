@@ -51,6 +51,7 @@ io_sources = files(
   'net/peers/guest.c',
   'net/peers/handshakes.c',
   'net/peers/invite.c',
+  'net/peers/late_port.c',
   'net/peers/moved.c',
   'net/peers/peer.c',
   'net/peers/peers.c',

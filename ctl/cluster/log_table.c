@@ -291,10 +291,10 @@ const struct log_row log_rows[] = {
 		"and let it join as a new node",
 		.see = "guide/maintain.md#add-a-node"},
 	{"node.unknown_name", "warning",
-		"the name in this node's own address does not resolve, so the node listens on all "
-		"addresses of its machine",
+		"the name in this node's own address does not resolve, so its port for other "
+		"nodes and clients is closed",
 		"add the name to the DNS or to `/etc/hosts`, or give the node another address with "
-		"`coordctl members move`. Then stop and start coordd",
+		"`coordctl members move`. The port then opens by itself",
 		.see = "guide/maintain.md#move-a-server"},
 	{"options.ignored", "warning", "a line of the options file has no effect: text= names it",
 		"put all options into one line COORDD_OPTIONS=, and restart coordd"},

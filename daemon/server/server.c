@@ -499,7 +499,10 @@ static const struct raft_server *find_self(const struct server *s, const struct 
 	return self != NULL ? self : raft_config_find(&s->identity.servers, s->identity.id);
 }
 
-/* A member whose name is gone must still start, so that it can be given another address. */
+#define LISTEN_LATER (LISTEN_ONE_FAMILY + 1)
+
+/* A member whose name is gone must still start, so that it can be given another address. It gets
+ * no port until then: the name may have stood for a loopback or private address. */
 static int choose_listen(struct server *s, const char *addr, char *err, size_t err_size)
 {
 	const int rc = listen_choose(addr, s->listen, sizeof s->listen, err, err_size);
@@ -507,10 +510,10 @@ static int choose_listen(struct server *s, const char *addr, char *err, size_t e
 	if (rc != -EADDRNOTAVAIL || raft_last_index(node_raft(s->node)) == 0) {
 		return rc;
 	}
-	(void)snprintf(s->listen, sizeof s->listen, "[::]%s", strrchr(addr, ':'));
 	TRACE(&s->o.trace, TRACE_WARN, "node.unknown_name", "addr=%s text=\"%s\"", addr,
-		"this name does not resolve, so the node listens on all addresses");
-	return 0;
+		"this name does not resolve, so the port for other nodes stays closed until it "
+		"does");
+	return LISTEN_LATER;
 }
 
 static int open_peers(struct server *s, char *err, size_t err_size)
@@ -558,13 +561,19 @@ static int open_peers(struct server *s, char *err, size_t err_size)
 			"this name has IPv4 and IPv6 addresses, but only the first is open. "
 			"--listen [::]:PORT opens all");
 	}
-	if (!identity_addr_valid(s->listen)) {
+	if (rc == LISTEN_LATER) {
+		o.listen = NULL;
+		(void)snprintf(s->listen, sizeof s->listen, "none");
+	} else if (!identity_addr_valid(s->listen)) {
 		return fail_with(-EINVAL, err, err_size, "--listen is not HOST:PORT");
 	}
 	memcpy(o.uuid, s->identity.uuid, sizeof o.uuid);
 	server_open_clients(s);
 	o.clients = s->clients;
 	rc = peers_open(s->loop, &o, &events, &s->peers, err, err_size);
+	if (rc == 0 && o.listen == NULL) {
+		peers_listen_later(s->peers, addr);
+	}
 	if (rc == 0) {
 		store_authority(s);
 		node_list_peers(s->node);

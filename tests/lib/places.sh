@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # places.sh - servers without mounts that a test starts itself, at addresses of its choice. Source it after cluster.sh and ctl.sh.
 #
-# All is in a network namespace of the test, because a server whose name is gone listens on all addresses.
+# All is in a network namespace of the test, which has all ports to itself.
 # shellcheck disable=SC2154 # variables of cluster.sh
 
 if [ -z "${COORDFS_OWN_NETWORK:-}" ]; then

@@ -3,6 +3,7 @@
  *
  *   peers.c     opens and closes everything; the set of peers
  *   port.c      who may come in: requests and new channels
+ *   late_port.c opens the port once this node's name resolves
  *   peer.c      the channel to one other node
  *   rivals.c    copies of a node
  *   moved.c     nodes that have a new address
@@ -131,6 +132,13 @@ void moved_hear(struct peers *p, uint64_t id, const Channel__Move *move, bool di
 /* Take this node's own last move from `self`. */
 void moved_set_own(struct peers *p, const struct raft_server *self);
 
+/* --- a port that is not open yet (late_port.c) ------------------------------------------- */
+
+struct late_port;
+
+/* `l` may be NULL. */
+void late_port_close(struct late_port *l);
+
 /* --- channels between two other nodes (forward.c) ---------------------------------------- */
 
 struct forward;
@@ -186,7 +194,7 @@ struct peers {
 	uint64_t process;       /* random: tells this process from others with the same directory */
 	uint64_t arrived;       /* as in peers_options */
 	Channel__Move own_move; /* `number` 0: there is none */
-	char own_addr[RAFT_ADDR_MAX]; /* of `own_move` */
+	char own_addr[RAFT_ADDR_MAX]; /* of `own_move` and of `late_port` */
 	bool has_moves;               /* a server has moved, so older releases are refused */
 	const char *dir;              /* borrowed; may be NULL */
 	char *secret;                 /* owned; may have several lines */
@@ -197,6 +205,8 @@ struct peers {
 	char *next_secret;       /* owned; NULL: none */
 	bool local; /* listens on loopback, although other machines are given another address */
 	bool was_dialled; /* by another node */
+
+	struct late_port *late_port; /* owned; NULL: no port is waiting to be opened */
 	size_t buffer_bytes_max;
 
 	struct port port;

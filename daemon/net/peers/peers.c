@@ -133,6 +133,7 @@ static void close_now(uv_idle_t *closer)
 		forward_free(p->forwards);
 	}
 	renewal_cancel(p);
+	late_port_close(TAKE(p->late_port));
 	if (p->port.httpd != NULL) {
 		port_close(p, on_port_closed);
 	} else {

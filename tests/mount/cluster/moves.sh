@@ -126,8 +126,11 @@ a_server_whose_name_is_gone_starts_and_can_be_moved() {
 	stop 3
 	start 3
 	wait_until 20 grep 'WARN node.unknown_name' "$cluster/node3/coordd.log"
+	wait_until 20 is_refused 3
+	expect_equal "" "$(ss -Hltn "sport = :$((port + 5))")" "the open ports"
 	ctl members move 3 "$(place 5)"
 	all_are_at 1 4 5
+	expect_equal "$(place 5)" "$(ss -Hltn "sport = :$((port + 5))" | awk '{ print $4 }')" "the open port"
 }
 
 # The client knows the first place from its command line, where node 2 is at the end.
