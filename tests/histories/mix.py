@@ -20,7 +20,7 @@ THEMES_EVERY = 12
 THEMES = {
     3: (["locks", "ephemeral"], ["partition"]),  # one coordd and its callers live through several losses
     6: (["watcher"], ["trim"]),  # any other fault lets a watcher use .coordfs-missed
-    9: (["jobs", "programs"], ["restart", "crash"]),  # one takeover after the other
+    9: (["jobs", "programs", "past"], ["restart", "crash"]),  # one takeover after the other
 }
 REDIS_EVERY = 14
 DEFAULTS_EVERY = 4
@@ -46,7 +46,9 @@ class Mix:
     def __init__(self, seed, seconds, workloads=None, faults=None, proxy=None):
         draw = random.Random(seed)
         self.seed, self.seconds = seed, seconds
-        self.workloads = workloads or deal(list(WORKLOADS), WORKLOADS_PER_RUN, seed)
+        # The few seeds with the defaults take their own turns, so that they have every workload too.
+        hand = seed // DEFAULTS_EVERY if seed % DEFAULTS_EVERY == 2 else seed
+        self.workloads = workloads or deal(list(WORKLOADS), WORKLOADS_PER_RUN, hand)
         rounds, place = divmod(seed, THEMES_EVERY)
         self.has_one_victim = not workloads and not faults and place in THEMES
         if self.has_one_victim:
