@@ -210,7 +210,9 @@ static void print_result(const struct ctl *ctl, const struct restorer *r)
 {
 	const uint64_t *added = r->added;
 
-	tell_left_out(r, r->earlier, "a restore of the last hour has added the same");
+	tell_left_out(r, r->earlier,
+		"a restore of the last hour has added the same: "
+		"see docs/reference/backups.md#one-queue");
 	tell_left_out(r, r->key_taken, "the queue has a job with the same key");
 	tell_left_out(r, r->lost, "Redis lacks the bytes: see docs/reference/backups.md#one-queue");
 	if (ctl->json) {
