@@ -107,6 +107,7 @@ void redis_paired_save(const struct redis *r, struct redis_link *l)
 		add_line_of(&text, l->addr, replica);
 	}
 	wire_buf_append(&text, "", 1);
+	l->replicas.missed_more = false;
 	l->replicas.recorded =
 		identity_store_text(r->o.dir, NAME, (const char *)text.data, err, sizeof err) == 0;
 }

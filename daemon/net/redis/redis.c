@@ -315,6 +315,8 @@ static void check_replicas(struct redis *r)
 	struct redis_link *l;
 
 	DL_FOREACH (r->map.links, l) {
+		/* Only here: a write of the file with each put would hold up the loop. */
+		l->replicas.recorded = l->replicas.recorded && !l->replicas.missed_more;
 		redis_paired_save(r, l);
 		if (l->alone_ms != 0 && !l->replica) {
 			ask_for_copies(l, r);

@@ -55,6 +55,7 @@ static struct redis_replica *find_unlisted(
 static void set_behind(struct redis_replicas *set, struct redis_replica *r, bool behind)
 {
 	set->recorded = set->recorded && r->behind == behind;
+	set->missed_more = set->missed_more || (behind && r->missed.offset != set->acked.offset);
 	r->behind = behind;
 	r->missed = set->acked;
 }

@@ -63,6 +63,7 @@ struct redis_replica {
 struct redis_replicas {
 	struct redis_replica *all;   /* utlist; owned */
 	bool recorded;               /* paired.c has written them down */
+	bool missed_more;            /* since then, one that is behind has missed further puts */
 	struct redis_position acked; /* the last acknowledged put comes after this */
 	/* By the last redis_replicas_update(): */
 	uint64_t master_offset;

@@ -101,8 +101,13 @@ promotes_server_3() {
 	redis 3 role | grep -x master >/dev/null
 }
 
+missed_puts() { grep -o 'behind [0-9]*' "$cluster/node1/redis-replicated"; }
+
+missed_puts_are_not() { [ "$(missed_puts)" != "$1" ]; }
+
 # Checks C19.
 a_replica_that_is_behind_is_named_and_so_is_its_promotion() {
+	local recorded
 	begin_anew
 	serve 1
 	add_replica 2 "replica-priority 0"
@@ -117,6 +122,11 @@ a_replica_that_is_behind_is_named_and_so_is_its_promotion() {
 	goes 1 store_replica_behind
 	redis 3 config set replica-priority 100
 	appears 1 store_replica_behind "store: .*"
+
+	# The replica may still get the first puts that it has missed, so the node records the last one.
+	recorded=$(missed_puts)
+	wait_until 20 stores_a_job
+	wait_until 10 missed_puts_are_not "$recorded"
 
 	# After their restarts, the node knows none of its puts, and the replica has forgotten its master's stream.
 	drop redis3
