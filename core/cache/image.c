@@ -561,6 +561,17 @@ static void choose_base(struct cache_image *im, const struct cache_value *what)
 	}
 }
 
+/* Once main memory has the bytes, a write brings only the attributes. */
+static struct core_author author_of_write(
+	const struct node *n, const struct cache_image *im, const struct cache_value *what)
+{
+	const struct value *v = state_value(n->state, what->file);
+
+	return v != NULL && v->version >= what->version && im->attr_revision == what->revision
+		       ? im->attr_author
+		       : what->author;
+}
+
 void image_write(struct node *n, struct cache_image *im)
 {
 	bool held = im->held_until_ms != 0;
@@ -574,6 +585,7 @@ void image_write(struct node *n, struct cache_image *im)
 	im->flight_since_ms = image_is_owed(n, im) ? im->since_ms : n->now_ms;
 	im->since_ms = held ? im->held_since_ms : im->since_ms;
 	im->flight = *what;
+	im->flight.author = author_of_write(n, im, what);
 	im->flight.data = core_data_ref(what->data);
 	im->flight_change = held ? im->before_change : n->caches->last_change;
 	im->flight_show = im->show;

@@ -132,8 +132,9 @@ struct cache_value {
 	uint64_t version;
 	uint64_t revision; /* as in struct value */
 	struct core_cache_attr attr;
-	struct core_data *data;    /* owned; NULL: there is no value here */
-	struct core_author author; /* of its last change */
+	struct core_data *data; /* owned; NULL: there is no value here */
+	struct core_author
+		author; /* of its bytes if main memory lacked these, else of its last change */
 };
 
 /* The same in a frame. */
@@ -190,6 +191,9 @@ struct cache_image {
 	uint64_t rewritten; /* the same for the last one of bytes that was no append */
 	uint64_t shared;    /* other nodes may have it up to this revision */
 	uint64_t written;   /* main memory has those changes up to this caches->last_change */
+	/* The last change made here that has left the bytes as they were. */
+	uint64_t attr_revision;
+	struct core_author attr_author;
 	/* core_cache_release() */
 	uint64_t held_until_ms; /* 0: it is not held */
 	uint64_t held_since_ms;

@@ -392,16 +392,35 @@ static uint32_t without_setid(uint32_t mode)
 	return mode & ~(uint32_t)(S_ISUID | (mode & S_IXGRP ? S_ISGID : 0));
 }
 
+/* Bytes that main memory lacks keep their author. They are written back before another author
+ * changes the attributes, so that each of the two usually gets a command. */
+static void note_author(struct node *n, const struct value *v, struct cache_image *im,
+	const struct core_cache_change *change, uint64_t revision)
+{
+	const struct core_author by = author_of_call(n);
+
+	if (changes_bytes(change) || im->is.version <= v->version) {
+		im->is.author = by;
+		return;
+	}
+	if (!im->is.author.passed_on && !author_equal(&by, &im->is.author)) {
+		image_write(n, im);
+	}
+	im->attr_revision = revision;
+	im->attr_author = by;
+}
+
 /* `size`: before the change. */
 static void apply_change(struct node *n, const struct value *v, struct cache_image *im,
 	const struct core_cache_change *change, uint64_t size)
 {
-	uint64_t last = MAX(im->is.revision, value_version(v));
+	const uint64_t last = MAX(im->is.revision, value_version(v));
+	const uint64_t revision = MAX(last + 1, state_index(n->state) << VALUE_VERSION_SHIFT);
 	/* A new generation would end the loss. */
 	const bool keeps_loss = change->continues && losses_have(n, v->file);
 
-	im->is.revision = MAX(last + 1, state_index(n->state) << VALUE_VERSION_SHIFT);
-	im->is.author = author_of_call(n);
+	note_author(n, v, im, change, revision);
+	im->is.revision = revision;
 	if (rewrites(change, size)) {
 		im->rewritten = im->is.revision;
 	}
