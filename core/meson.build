@@ -65,6 +65,7 @@ core_sources = files(
   'clients/uploads.c',
   'history/answer.c',
   'history/deliver.c',
+  'history/flush.c',
   'history/op.c',
   'history/read.c',
   'input/moment.c',

@@ -317,7 +317,7 @@ static const struct cli_option ls_options[] = {
 };
 
 static const struct cli_option history_options[] = {
-	{"keep", 0, "TIME", "keep the changes of this directory at the top of cache/ for so long, such as 30d; 0 ends its history",
+	{"keep", 0, "PERIOD", "keep the changes of this directory at the top of cache/ for so long, with a unit, such as 30d; 0 ends its history",
 		AT(keep_ms), {QUANTITY_DURATION, SECOND_MS, LONGEST_MS, .or_zero = true}},
 	{"max-bytes", 0, "SIZE", "with --keep: drop the oldest changes beyond this size; at first 64M", AT(max_bytes), RANGE_HISTORY_BYTES(SIZE)},
 	{"max-entries", 0, "N", "with --keep: the same for their number; at first 100000", AT(max_entries), RANGE_HISTORY_ENTRIES},

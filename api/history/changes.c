@@ -105,8 +105,9 @@ static bool answer_set(const struct history_call *c, const struct history_answer
 	} else if (a->status == ST_NO_SPACE) {
 		api_refuse(c->request, MHD_HTTP_INSUFFICIENT_STORAGE, status_name(a->status),
 			"the limits of all histories together would exceed 1 GiB, or a disk is "
-			"full: "
-			"give a lower 'max_bytes', or lower that of another history");
+			"full: give a lower 'max_bytes'; or, as root, list the histories with "
+			"'coordctl history', and shrink one with 'coordctl history --keep 30d "
+			"--max-bytes 1M DIRECTORY'");
 	} else {
 		return false;
 	}
@@ -116,6 +117,16 @@ static bool answer_set(const struct history_call *c, const struct history_answer
 static bool answer_ended(const struct history_call *c, const struct history_answer *a)
 {
 	return refuse_not_kept(c, a) || answer_set(c, a);
+}
+
+/* All histories share their room, so not everybody may take much of it. */
+static bool may_exceed_defaults(const struct history_call *c)
+{
+	const struct core_token *token = api_token(c->api, c->request);
+	const struct rights *of_machine = core_rights(c->api->o.core);
+
+	return c->user.privileged && (token == NULL || !rights_are_limited(&token->rights)) &&
+	       (of_machine == NULL || !rights_are_limited(of_machine));
 }
 
 void api_history_set(struct api *a, struct http_request *r, const struct fields *f)
@@ -135,6 +146,12 @@ void api_history_set(struct api *a, struct http_request *r, const struct fields 
 			"cache/, such as app");
 		return;
 	}
+	if ((to.max_bytes > HISTORY_BYTES_DEFAULT || to.max_entries > HISTORY_ENTRIES_DEFAULT) &&
+		!may_exceed_defaults(&call)) {
+		(void)api_forbid(r, "only root and tokens without limits may give a history more "
+				    "than 64 MiB or 100000 entries: give lower limits, or none");
+		return;
+	}
 	c = history_call_wait(&call);
 	c->op = core_history_set(a->o.core, &to, c->user, history_call_answered, c);
 }
@@ -152,12 +169,28 @@ static bool answer_erased(const struct history_call *c, const struct history_ans
 	return true;
 }
 
+/* core_history_fn. An erasure first fetches all values below the key, so the rights come before. */
+static void erase_if_allowed(void *arg, const struct history_answer *a)
+{
+	struct history_call *c = arg;
+	const struct core_author author = api_author(c->api, c->request);
+	CORE_ACT_AS(c->api->o.core, &author);
+
+	if (a->status != ST_OK) {
+		history_call_answered(c, a);
+		return;
+	}
+	c->op = core_history_erase(c->api->o.core, c->key, c->user, history_call_answered, c);
+}
+
 void api_history_forget(struct api *a, struct http_request *r, const struct fields *f)
 {
 	struct history_call call, *c;
 
 	if (history_call_init(&call, a, r, f, answer_erased)) {
 		c = history_call_wait(&call);
-		c->op = core_history_erase(a->o.core, c->key, c->user, history_call_answered, c);
+		c->op = core_history_ask(a->o.core,
+			&(struct history_question){HISTORY_ASK_CHANGES, c->user, c->key},
+			erase_if_allowed, c);
 	}
 }

@@ -4,6 +4,7 @@
  *   op.c       the steps of a question or a change
  *   answer.c   answers a question from the state
  *   read.c     collects the bytes of an answer, also from the store
+ *   flush.c    gets the changes of values into main memory, before their past is erased
  *   deliver.c  turns a question and an answer from and into their messages
  */
 #ifndef COORDFS_HISTORY_INTERNAL_H
@@ -41,6 +42,16 @@ struct history_read *history_read_begin(
 /* ST_WAITING, ST_BYTES_LOST, or ST_OK: the bytes are appended to the answer. */
 enum status history_read_result(const struct history_read *r, struct wire_buf *answer);
 void history_read_free(struct node *n, struct history_read *r); /* accepts NULL */
+
+/* --- flush.c ---------------------------------------------------------------------------------- */
+
+struct history_flush;
+
+/* Begin to store all changes that any node has made so far at the path and below it. */
+struct history_flush *history_flush_begin(struct node *n, struct core_name path);
+/* ST_WAITING, ST_OK, or why a change is not stored. */
+enum status history_flush_result(const struct history_flush *f);
+void history_flush_free(struct history_flush *f); /* accepts NULL */
 
 /* --- deliver.c -------------------------------------------------------------------------------- */
 

@@ -4,6 +4,7 @@
  *   a question on a server   CATCHES_UP --> INQUIRES --> READS --> DONE
  *   a question on a client   UNASKED <--> ASKED --> DONE
  *   a change                 UNSENT <--> SENT --> DONE
+ *   an erasure               FLUSHES --> UNSENT <--> SENT --> DONE
  *
  * A question stays in INQUIRES until its moment is final, and has this node send a seal meanwhile.
  * A client asks again on each new link, and a change is sent again if its session ended before it.
@@ -26,6 +27,7 @@ enum step {
 	STEP_READS,
 	STEP_UNASKED,
 	STEP_ASKED,
+	STEP_FLUSHES,
 	STEP_UNSENT,
 	STEP_SENT,
 	STEP_DONE,
@@ -40,6 +42,7 @@ struct core_history_op {
 	bool gives_back;                   /* that may use the reserve of a full disk */
 	struct core_queue_op *catching_up; /* borrowed; CATCHES_UP */
 	struct history_read *read;         /* owned; READS */
+	struct history_flush *flush;       /* owned; FLUSHES */
 	struct command *command;           /* borrowed; SENT */
 	struct wire_buf answer;            /* a packed HistoryAnswer */
 	uint64_t erased;
@@ -84,6 +87,7 @@ static void move(struct core_history_op *op, enum step step)
 		TAKE(op->command)->arg = NULL;
 	}
 	history_read_free(n, TAKE(op->read));
+	history_flush_free(TAKE(op->flush));
 	n->history_ops->n_asked += step == STEP_ASKED;
 	n->history_ops->n_asked -= op->step == STEP_ASKED;
 	op->step = step;
@@ -341,6 +345,8 @@ struct core_history_op *core_history_erase(struct core *c, struct core_name path
 	w.privileged = user.privileged;
 	op = change_new(node_of_core(c), WIRE_COMMAND(HISTORY_ERASE, history_erase, &w), done, arg);
 	op->gives_back = true;
+	move(op, STEP_FLUSHES); /* a later write-back would put the replaced bytes into an entry */
+	op->flush = history_flush_begin(op->node, path);
 	return op;
 }
 
@@ -373,6 +379,18 @@ static void send_change(struct node *n, struct core_history_op *op)
 				     : command_send(n, NULL, c->data, c->len, decided, op);
 }
 
+static void send_if_flushed(struct node *n, struct core_history_op *op)
+{
+	const enum status st = history_flush_result(op->flush);
+
+	if (st == ST_OK) {
+		move(op, STEP_UNSENT);
+		send_change(n, op);
+	} else if (st != ST_WAITING) {
+		finish(op, st);
+	}
+}
+
 /* --- turns ------------------------------------------------------------------------------------ */
 
 /* ST_SHUTDOWN would promise that nothing was done, so a command that is sent gets its result. */
@@ -391,6 +409,8 @@ static void advance(struct node *n, struct core_history_op *op)
 		collect(op);
 	} else if (op->step == STEP_UNASKED) {
 		ask_server(n, op);
+	} else if (op->step == STEP_FLUSHES) {
+		send_if_flushed(n, op);
 	} else if (op->step == STEP_UNSENT) {
 		send_change(n, op);
 	}

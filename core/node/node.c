@@ -485,8 +485,8 @@ void node_free(struct node *n)
 	operator_fini(n);
 	commands_fini(n);
 	locks_fini(n);
-	caches_fini(n);
 	history_ops_fini(n);
+	caches_fini(n);
 	queues_fini(n);
 	store_fini(n);
 	lease_fini(n);

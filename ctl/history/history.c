@@ -212,6 +212,14 @@ static int change(const struct ctl *ctl, struct client *c, const char *key)
 	} else if (ctl->forgets) {
 		(void)printf("former versions erased: %" PRIu64 "\n", answer_u64(&a, "erased"));
 	}
+	if (ctl->forgets && answer_u64(&a, "erased") == 0) {
+		CLEANUP(freep) char *shown = table_text(key, true);
+
+		(void)fprintf(stderr,
+			"coordctl: %s: no entry has former bytes of that key: check its name, and "
+			"replace a secret before you erase it\n",
+			shown);
+	}
 	return CTL_OK;
 }
 

@@ -32,7 +32,7 @@ static enum status first_setting(const struct state *s, struct core_name name,
 }
 
 /* A history keeps its first owner: a later owner of the name must not get the past. */
-static enum status set(struct state *s, const Wire__HistorySet *w)
+static enum status set(struct state *s, const Wire__HistorySet *w, bool is_limited)
 {
 	const struct core_name name = {w->dir.data, w->dir.len};
 	const struct history_user user = {w->uid, w->privileged};
@@ -49,6 +49,10 @@ static enum status set(struct state *s, const Wire__HistorySet *w)
 	if (w->keep_ms == 0) {
 		history_end(s, h);
 		return ST_OK;
+	}
+	if (is_limited && (w->max_bytes > HISTORY_BYTES_DEFAULT ||
+				  w->max_entries > HISTORY_ENTRIES_DEFAULT)) {
+		return ST_DENIED; /* the client's own API refuses this first */
 	}
 	if (h != NULL) {
 		to = h->setting;
@@ -167,7 +171,7 @@ enum status history_apply(struct state *s, const Wire__Command *cmd, uint64_t *r
 		return ST_TOO_OLD;
 	}
 	if (cmd->op_case == WIRE__COMMAND__OP_HISTORY_SET) {
-		return set(s, cmd->history_set);
+		return set(s, cmd->history_set, cmd->limited_by != 0);
 	}
 	if (cmd->op_case == WIRE__COMMAND__OP_HISTORY_ERASE) {
 		return erase(s, cmd->history_erase, ret_erased);

@@ -511,6 +511,10 @@ a_history_needs_a_rule_to_write_all_of_it() {
 	asks 403 of-a-worker /history/read "{\"key\":\"conf/app\",\"at\":\"$at\"}"
 	asks 200 of-a-worker /history/changes '{}'
 	expect_equal ci "$(jq -r '.histories[].key' "$work/answer")" "the histories that the token sees"
+	expect_status 125 ctl_on c1 history --keep 1h --max-bytes 65M ci/
+	echo second >"$worker/cache/ci/kept"
+	ctl_on c1 history --forget ci/
+	expect_status 125 ctl_on c1 get --at "$at" ci/kept
 }
 
 rules_hold() {

@@ -153,11 +153,64 @@ only_the_owner_reads_the_past_and_a_secret_can_be_erased() {
 	expect_failure grep -r leaked "$cluster"/node*/coordd.log
 }
 
+# Checks V34.
+forgetting_covers_a_write_that_is_not_stored_yet() {
+	local at writer eraser key dir
+	keep vault
+	for writer in 1 c1; do for eraser in 1 2 c1; do for key in "" /sub/password; do
+		dir=vault/$writer-$eraser-${#key}
+		ctl put "$dir/sub/password" leaked
+		at=$(moment vault)
+		echo new >"$(value $writer "$dir/sub/password")"
+		ctl_on $eraser history --forget "$dir$key"
+		sync "$(value $writer "$dir/sub/password")"
+		fails_with erased ctl get --at "$at" "$dir/sub/password"
+	done; done; done
+	ctl history --forget vault/misspelt 2>"$work/error"
+	grep 'vault/misspelt: no entry' "$work/error"
+	ctl history --keep 0 vault/
+}
+
+# Checks V30.
+a_change_of_attributes_does_not_take_over_a_write() {
+	local machine file
+	keep blame
+	for machine in 1 2 c1; do
+		file=$(value 1 blame/$machine)
+		echo good >"$file" && chmod 666 "$file" && sync "$file"
+		as 4001 dd of="$file" status=none <<<worse
+		chmod 644 "$(value $machine blame/$machine)"
+		sync "$file" "$(value $machine blame/$machine)"
+		ctl --json history blame/$machine >"$work/changes"
+		# A client that stores the write of another machine cannot name its user.
+		jq -e --arg machine $machine '[.changes[] | select(.change == "written" and .size == 6) | .author] |
+			length == 1 and all(.uid == 4001 or ($machine == "c1" and .passed_on))' "$work/changes" || fail "$(cat "$work/changes")"
+	done
+	ctl history --keep 0 blame/
+}
+
+only_root_exceeds_the_default_limits() {
+	local token
+	install -d -o 4001 "$(value 1 greedy)"
+	fails_with 'without limits' as 4001 coordctl history --keep 1h --max-bytes 65M greedy/
+	fails_with 'without limits' as 4001 coordctl history --keep 1h --max-entries 100001 greedy/
+	as 4001 coordctl history --keep 1h --max-bytes 64M greedy/
+	token=$(ctl token --http --name greedy --allow write:cache/greedy/ --quota 1M)
+	api 1 /history/set -H "Authorization: Bearer $token" -d '{"key":"greedy","keep":60,"max_bytes":100000000}' | grep 'without limits'
+	ctl history --keep 1h --max-bytes 100M greedy/
+	as 4001 coordctl history --keep 2h greedy/
+	expect_equal 104857600 "$(ctl --json history greedy | jq '.histories[0].max_bytes')" "the limit that root gave"
+	fails_with 'shrink one' ctl history --keep 1h --max-bytes 1G greedy/
+	fails_with 'unit' ctl history --keep 30 greedy/
+	ctl history --keep 0 greedy/
+}
+
 a_large_directory_comes_in_pages() {
 	local at
 	mkdir "$(value 1 many)"
 	(cd "$(value 1 many)" && seq 1100 | xargs -P 16 -n 70 touch && sync -- *)
 	ctl history --keep 1h many/
+	ctl_on c1 history --forget many/
 	at=$(ctl --json history many | jq -r '.histories[0].since')
 	mv "$(value 1 many)" "$(value 1 elsewhere)"
 	diff <(seq 1100) <(find "$(past c1 "$at" many)" -type f -printf '%f\n' | sort -n)
@@ -217,6 +270,9 @@ run_cases \
 	a_moment_that_is_not_there_is_an_error \
 	a_full_history_drops_its_oldest_entries \
 	only_the_owner_reads_the_past_and_a_secret_can_be_erased \
+	forgetting_covers_a_write_that_is_not_stored_yet \
+	a_change_of_attributes_does_not_take_over_a_write \
+	only_root_exceeds_the_default_limits \
 	a_large_directory_comes_in_pages \
 	a_history_survives_a_takeover_and_a_restart \
 	redis_keeps_former_bytes

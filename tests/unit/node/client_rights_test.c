@@ -8,6 +8,7 @@
 #include "tests/unit/node/rights_fixture.h"
 
 #include "include/coordfs/cache.h"
+#include "include/coordfs/history/history.h"
 #include "core/state/leases/cluster_lease.h"
 #include "core/cache/internal.h"
 #include "core/state/access.h"
@@ -957,6 +958,20 @@ static void a_small_value_passes_the_quota(void **state)
 	assert_int_equal(write_at_the_quota(*state, has.own, VALUE_SMALL), ST_OK);
 }
 
+static void a_history_gets_at_most_the_default_limits(void **state)
+{
+	struct world *w = *state;
+	Wire__Command *command =
+		COMMAND(HISTORY_SET, HistorySet, history_set, NAME("ci-dir"), 0, true, 1000);
+
+	(void)create(w, "ci-dir", true);
+	command->format = WIRE_FORMAT_HISTORY;
+	command->history_set->max_bytes = HISTORY_BYTES_DEFAULT + 1;
+	assert_int_equal(result_of(w, command), ST_DENIED);
+	command->history_set->max_bytes = HISTORY_BYTES_DEFAULT;
+	assert_int_equal(result_of(w, command), ST_OK);
+}
+
 /* --- tokens --------------------------------------------------------------------------------- */
 
 /* Its server has not cut the client off yet, which is about to change to another token. */
@@ -1063,6 +1078,7 @@ int main(void)
 		TREE_TEST(a_client_that_keeps_a_line_loses_its_session),
 		TREE_TEST(the_quota_stops_a_client),
 		TREE_TEST(a_small_value_passes_the_quota),
+		TREE_TEST(a_history_gets_at_most_the_default_limits),
 		TREE_TEST(a_client_that_may_only_share_gets_no_delegation),
 		cmocka_unit_test_setup_teardown(
 			a_bearer_pays_unless_a_client_has_sent_the_command, setup, teardown),
