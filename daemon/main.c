@@ -78,6 +78,7 @@ struct daemon {
 	struct api *api;
 	bool stopping;
 	bool first_mount; /* this process has written the record of mount_record.h */
+	bool condemned;   /* the directory never starts again */
 	char *refusal;    /* owned: why the servers refuse this client; NULL: they do not */
 };
 
@@ -233,6 +234,7 @@ static void on_condemned(void *ctx)
 {
 	struct daemon *d = ctx;
 
+	d->condemned = true;
 	if (d->fs != NULL) {
 		fs_abandon(d->fs);
 	}
@@ -248,6 +250,9 @@ static void on_fatal(void *ctx, const char *text)
 
 	head->incomplete = 1; /* no successor takes over */
 	head->gave_up = 1;
+	if (d->condemned) {
+		start_error_store(d->options.server.dir, text);
+	}
 	end_now(text, new_start_helps ? 1 : EXIT_GAVE_UP);
 }
 

@@ -858,8 +858,8 @@ void client_need_status(const struct client *c, const struct answer *a)
 			"or --cluster a mount point",
 			asked_url(c));
 	}
-	if (error == -ENOENT || error == -ECONNREFUSED) {
-		starting_print_error(asked_url(c));
+	if ((error == -ENOENT || error == -ECONNREFUSED) && starting_print_error(asked_url(c))) {
+		ctl_fail(CTL_FAILED, "no node at %s, for the reason above", asked_url(c));
 	}
 	switch (error) {
 	case -ENOENT:

@@ -58,7 +58,7 @@ uint64_t starting_lease_ms(const char *api_socket, uint64_t limit_ms)
 	return *end == '\n' ? lease_ms : 0;
 }
 
-void starting_print_error(const char *api_socket)
+bool starting_print_error(const char *api_socket)
 {
 	CLEANUP(freep) char *copy = xstrdup(api_socket);
 	const char *path = PATH_IN(dirname(copy), START_ERROR_FILE);
@@ -71,5 +71,7 @@ void starting_print_error(const char *api_socket)
 		text[strcspn(text, "\n")] = '\0';
 		shown = table_text(text, true);
 		(void)fprintf(stderr, "coordctl: the last start of coordd has failed: %s\n", shown);
+		return true;
 	}
+	return false;
 }
