@@ -272,6 +272,11 @@ const struct log_row log_rows[] = {
 		"the file DIR/mount-point could not be written. If a later start fails, the bare "
 		"mount point may take local files",
 		"check the disk of --dir for room, free inodes and permissions"},
+	{"node.not_listening", "warning",
+		"this node cannot open its port at its new address: see `text=`",
+		"free that port, or give the node another address with `coordctl members move`. "
+		"coordd tries again by itself",
+		.see = "guide/maintain.md#move-a-server"},
 	{"node.not_member", "warning",
 		"the node from= says that this one was removed from the cluster while it was away",
 		"stop coordd. To use the machine again, empty its directory, and let it join as a "

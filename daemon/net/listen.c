@@ -49,6 +49,16 @@ void listen_note(const char *at, int fd)
 	add(at, fd, false);
 }
 
+void listen_forget(int fd)
+{
+	for (size_t i = 0; i < n_sockets; i++) {
+		if (sockets[i].fd == fd) {
+			sockets[i] = sockets[--n_sockets];
+			return;
+		}
+	}
+}
+
 void listen_inherit(const char *at, int fd)
 {
 	add(at, fd, true);
@@ -260,6 +270,38 @@ bool listen_is_local(const char *addr)
 	return is_local;
 }
 
+/* `a` is an address of `addr` that this machine has. */
+static bool is_meant(const char *addr, const struct addrinfo *a)
+{
+	return !is_of_installer(a) || strncmp(addr, "127.0.1.1:", strlen("127.0.1.1:")) == 0;
+}
+
+static void choose_all(const char *addr, char *ret_addr, size_t size)
+{
+	(void)snprintf(
+		ret_addr, size, "%s%s", addr[0] == '[' ? "[::]" : "0.0.0.0", strrchr(addr, ':'));
+}
+
+bool listen_choose_found(
+	const char *addr, const struct sockaddr_storage *found, char *ret_addr, size_t size)
+{
+	struct sockaddr_storage ip = *found;
+	const bool is_ipv6 = ip.ss_family == AF_INET6;
+	const struct addrinfo a = {.ai_family = ip.ss_family,
+		.ai_addr = (struct sockaddr *)&ip,
+		.ai_addrlen = is_ipv6 ? sizeof(struct sockaddr_in6) : sizeof(struct sockaddr_in)};
+	char host[RAFT_ADDR_MAX];
+
+	if (!is_own(&a) || !is_meant(addr, &a) ||
+		getnameinfo(a.ai_addr, a.ai_addrlen, host, sizeof host, NULL, 0, NI_NUMERICHOST) !=
+			0) {
+		choose_all(addr, ret_addr, size);
+		return false;
+	}
+	(void)snprintf(ret_addr, size, is_ipv6 ? "[%s]%s" : "%s%s", host, strrchr(addr, ':'));
+	return true;
+}
+
 static int choose(
 	const char *addr, bool is_given, char *ret_addr, size_t size, char *err, size_t err_size)
 {
@@ -279,11 +321,10 @@ static int choose(
 		return rc;
 	}
 	a = first_own(list);
-	if ((a == NULL && is_given) ||
-		(a != NULL && (!is_of_installer(a) || strcmp(host, "127.0.1.1") == 0))) {
+	if ((a == NULL && is_given) || (a != NULL && is_meant(addr, a))) {
 		(void)snprintf(ret_addr, size, "%s", addr);
 	} else {
-		(void)snprintf(ret_addr, size, "%s:%s", addr[0] == '[' ? "[::]" : "0.0.0.0", port);
+		choose_all(addr, ret_addr, size);
 	}
 	rc = has_own(list, AF_INET) && has_own(list, AF_INET6) ? LISTEN_ONE_FAMILY : 0;
 	freeaddrinfo(list);

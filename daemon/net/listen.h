@@ -25,6 +25,10 @@ int listen_choose(const char *addr, char *ret_addr, size_t size, char *err, size
 /* The same if the user has also asked to listen at `addr`: an address that this machine lacks is
  * kept, so that listen_open() fails. */
 int listen_choose_given(const char *addr, char *ret_addr, size_t size, char *err, size_t err_size);
+/* As listen_choose(), but without a lookup: `found` is one of the addresses of `addr`. true: it is
+ * chosen; false: all addresses are, unless a further one is. */
+bool listen_choose_found(
+	const char *addr, const struct sockaddr_storage *found, char *ret_addr, size_t size);
 /* Does listen_choose() lead to an address that other machines cannot reach? */
 bool listen_is_local(const char *addr);
 /* At start-up: block until the address resolves, for a minute at most. */
@@ -38,6 +42,8 @@ int listen_at(const struct sockaddr *addr, socklen_t len);
 int listen_inherited(const char *at);
 /* This process listens there: listen_each() passes it on. listen_open() does both by itself. */
 void listen_note(const char *at, int fd);
+/* This socket is about to be closed. */
+void listen_forget(int fd);
 void listen_each(void (*fn)(void *arg, const char *at, int fd), void *arg);
 /* The former process has passed this one on. */
 void listen_inherit(const char *at, int fd);

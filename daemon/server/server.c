@@ -571,8 +571,8 @@ static int open_peers(struct server *s, char *err, size_t err_size)
 	server_open_clients(s);
 	o.clients = s->clients;
 	rc = peers_open(s->loop, &o, &events, &s->peers, err, err_size);
-	if (rc == 0 && o.listen == NULL) {
-		peers_listen_later(s->peers, addr);
+	if (rc == 0 && s->o.listen == NULL && addr != NULL) {
+		peers_follow_address(s->peers, addr);
 	}
 	if (rc == 0) {
 		store_authority(s);

@@ -3,7 +3,7 @@
  *
  *   peers.c     opens and closes everything; the set of peers
  *   port.c      who may come in: requests and new channels
- *   late_port.c opens the port once this node's name resolves
+ *   own_address.c  keeps the port at this node's address
  *   peer.c      the channel to one other node
  *   rivals.c    copies of a node
  *   moved.c     nodes that have a new address
@@ -132,12 +132,13 @@ void moved_hear(struct peers *p, uint64_t id, const Channel__Move *move, bool di
 /* Take this node's own last move from `self`. */
 void moved_set_own(struct peers *p, const struct raft_server *self);
 
-/* --- a port that is not open yet (late_port.c) ------------------------------------------- */
+/* --- the port follows this node's address (own_address.c) -------------------------------- */
 
-struct late_port;
+struct own_address;
 
-/* `l` may be NULL. */
-void late_port_close(struct late_port *l);
+/* These two accept NULL. */
+void own_address_set(struct own_address *a, const char *addr);
+void own_address_close(struct own_address *a);
 
 /* --- channels between two other nodes (forward.c) ---------------------------------------- */
 
@@ -159,9 +160,15 @@ struct port {
 	struct httpd *httpd;           /* owned; NULL: the port is not open */
 	struct handshakes *handshakes; /* owned; with `httpd` */
 	struct in_denial *denials;     /* owned */
+	int listener;                  /* borrowed from `httpd` */
+	uint16_t number;               /* of the TCP port of `listener` */
+	bool is_closing; /* port_move() has closed a former `httpd`, which is not freed yet */
 };
 
 int port_open(struct peers *p, const char *listen_addr, char *err, size_t err_size);
+/* Listen there instead; the host is no name. Channels go on, and requests break off. After a
+ * failure, the port may be closed. */
+int port_move(struct peers *p, const char *listen_addr, char *err, size_t err_size);
 /* Use p->tls for new connections. Returns what is wrong with it, or NULL. */
 const char *port_use_tls(struct peers *p);
 void port_close(struct peers *p, void (*closed)(void *arg));
@@ -194,7 +201,7 @@ struct peers {
 	uint64_t process;       /* random: tells this process from others with the same directory */
 	uint64_t arrived;       /* as in peers_options */
 	Channel__Move own_move; /* `number` 0: there is none */
-	char own_addr[RAFT_ADDR_MAX]; /* of `own_move` and of `late_port` */
+	char own_addr[RAFT_ADDR_MAX]; /* of `own_move` */
 	bool has_moves;               /* a server has moved, so older releases are refused */
 	const char *dir;              /* borrowed; may be NULL */
 	char *secret;                 /* owned; may have several lines */
@@ -206,7 +213,7 @@ struct peers {
 	bool local; /* listens on loopback, although other machines are given another address */
 	bool was_dialled; /* by another node */
 
-	struct late_port *late_port; /* owned; NULL: no port is waiting to be opened */
+	struct own_address *own_address; /* owned; NULL: the port stays where it is */
 	size_t buffer_bytes_max;
 
 	struct port port;

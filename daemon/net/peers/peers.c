@@ -125,6 +125,9 @@ static void close_now(uv_idle_t *closer)
 {
 	struct peers *p = closer->data;
 
+	if (p->port.is_closing) {
+		return; /* until the next turn of the loop */
+	}
 	(void)uv_idle_stop(closer); /* cannot fail */
 	while (p->all != NULL) {
 		peer_free(p->all);
@@ -133,7 +136,7 @@ static void close_now(uv_idle_t *closer)
 		forward_free(p->forwards);
 	}
 	renewal_cancel(p);
-	late_port_close(TAKE(p->late_port));
+	own_address_close(TAKE(p->own_address));
 	if (p->port.httpd != NULL) {
 		port_close(p, on_port_closed);
 	} else {

@@ -92,9 +92,9 @@ struct httpd_tls peers_tls(const struct peers *p);
 /* The certificate by which browsers recognise the nodes. Borrowed likewise. */
 const char *peers_browser_authority(const struct peers *p);
 
-/* After peers_open() without `listen`: open the port once this node's address resolves. That is
- * `addr`, until peers_set() gives another one. */
-void peers_listen_later(struct peers *p, const char *addr);
+/* Keep the port at this node's address: `addr`, until peers_set() gives another one. If
+ * peers_open() had no `listen`, the port opens once the address resolves. */
+void peers_follow_address(struct peers *p, const char *addr);
 
 /* Keep channels to these servers, except this node. Frames to others are dropped. A new address
  * alone ends no channel: see moved.c. */

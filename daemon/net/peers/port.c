@@ -294,41 +294,86 @@ const char *port_use_tls(struct peers *p)
 	return p->port.httpd != NULL ? httpd_set_tls(p->port.httpd, &tls) : NULL;
 }
 
-static int start_httpd(struct peers *p, const char *listen_addr, char *err, size_t err_size)
+static uint16_t number_of(const char *addr)
+{
+	return (uint16_t)strtoul(strrchr(addr, ':') + 1, NULL, 10);
+}
+
+/* Takes `fd`, the result of listen_open() for `addr`. */
+static int start_httpd(struct peers *p, const char *addr, int fd, char *err, size_t err_size)
 {
 	const struct httpd_events events = {.ctx = p,
 		.begin = on_begin,
 		.request = on_request,
 		.distrusted = on_distrusted,
 		.divert = on_divert};
-	int fd = listen_open(listen_addr, err, err_size);
 
 	if (fd < 0) {
 		return fd;
 	}
 	p->port.httpd = httpd_new(p->loop, fd, &limits, &events, &p->trace);
 	if (p->port.httpd == NULL) {
+		listen_forget(fd);
 		(void)close(fd); /* only listened on */
 		return fail_with(-ENOMEM, err, err_size, "cannot start the HTTP server");
 	}
+	p->port.listener = fd;
+	p->port.number = number_of(addr);
 	p->port.handshakes = handshakes_new(
 		p->loop, &p->certs, &(struct handshake_events){p, on_hello, on_distrusted});
 	return 0;
 }
 
-int port_open(struct peers *p, const char *listen_addr, char *err, size_t err_size)
+static int start_tls(struct peers *p, char *err, size_t err_size)
 {
-	const int rc = listen_addr != NULL ? start_httpd(p, listen_addr, err, err_size) : 0;
-	const char *wrong;
+	const char *wrong = port_use_tls(p);
 
-	if (rc < 0) {
-		return rc;
-	}
-	wrong = port_use_tls(p);
 	if (wrong != NULL) {
 		return fail_with(-ENOTSUP, err, err_size, "cannot use TLS: %s", wrong);
 	}
 	return 0;
+}
+
+int port_open(struct peers *p, const char *listen_addr, char *err, size_t err_size)
+{
+	int rc = 0;
+
+	if (listen_addr != NULL) {
+		rc = start_httpd(
+			p, listen_addr, listen_open(listen_addr, err, err_size), err, err_size);
+	}
+	return rc < 0 ? rc : start_tls(p, err, err_size);
+}
+
+static void on_left(void *ctx)
+{
+	((struct peers *)ctx)->port.is_closing = false;
+}
+
+static void leave(struct peers *p)
+{
+	if (p->port.httpd != NULL) {
+		p->port.is_closing = true;
+		listen_forget(p->port.listener);
+		port_close(p, on_left);
+		p->port.httpd = NULL;
+	}
+}
+
+int port_move(struct peers *p, const char *listen_addr, char *err, size_t err_size)
+{
+	int rc = listen_open(listen_addr, err, err_size);
+
+	if (rc == -EADDRINUSE && number_of(listen_addr) == p->port.number) {
+		leave(p); /* the present socket may be in the way */
+		rc = listen_open(listen_addr, err, err_size);
+	}
+	if (rc < 0) {
+		return rc;
+	}
+	leave(p);
+	rc = start_httpd(p, listen_addr, rc, err, err_size);
+	return rc < 0 ? rc : start_tls(p, err, err_size);
 }
 
 void port_close(struct peers *p, void (*closed)(void *arg))

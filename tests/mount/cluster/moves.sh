@@ -40,6 +40,9 @@ is_refused() { ctl_on "$1" --json members | grep -F 'it expects this node at a n
 ends_as_a_copy() { # NODE
 	wait_until 20 grep 'this is a copy of node' "$cluster/node$1/coordd.log"
 	wait_until 10 is_gone "$(cat "$work/pid$1")"
+	expect_status 125 ctl_on "$1" status 2>"$work/said"
+	grep 'this is a copy of node' "$work/said"
+	expect_failure grep 'start coordd' "$work/said"
 	expect_status 1 coordd --dir "$cluster/node$1" --secret-file "$work/secret" --http off
 }
 
@@ -50,7 +53,7 @@ a_stopped_server_moves_and_what_is_left_behind_stays_out() {
 	expect_equal "node 3 is moved to $(place 4)" "$(ctl members move "$(place 3)" "$(place 4)")" "the answer"
 	grep "member.move_asked addr=\"$(place 4)\" node=1 .*uid=$(id -u)" "$cluster/node1/coordd.log"
 	cp -a "$cluster/node3" "$cluster/nodeleft"
-	start left
+	start left --listen "$(place 3)" # as on another machine, which lacks the new address
 	wait_until 20 is_refused left
 	stop 2
 	expect_failure briefly_on 1 put other no-majority
@@ -75,7 +78,7 @@ the_client_has_learned_the_address() {
 a_running_server_goes_on_and_a_copy_at_its_new_address_ends() {
 	stop 2
 	cp -a "$cluster/node2" "$cluster/nodestale"
-	start 2
+	start 2 --listen "$(place 2)"
 	all_are_at 1 2 4
 	ctl_on 2 members move 2 "$(place 5)"
 	all_are_at 1 5 4
@@ -127,10 +130,46 @@ a_server_whose_name_is_gone_starts_and_can_be_moved() {
 	start 3
 	wait_until 20 grep 'WARN node.unknown_name' "$cluster/node3/coordd.log"
 	wait_until 20 is_refused 3
-	expect_equal "" "$(ss -Hltn "sport = :$((port + 5))")" "the open ports"
+	expect_no_output "the open ports" ss -Hltn "sport = :$((port + 5))"
 	ctl members move 3 "$(place 5)"
 	all_are_at 1 4 5
 	expect_equal "$(place 5)" "$(ss -Hltn "sport = :$((port + 5))" | awk '{ print $4 }')" "the open port"
+}
+
+listens_only_at() { # NODE ADDRESS
+	[ "$(ss -Hltnp | awk -v pid="pid=$(cat "$work/pid$1")," 'index($0, pid) { print $4 }')" = "$2" ]
+}
+
+a_server_that_starts_at_its_old_address_goes_to_the_new_one() {
+	stop 3
+	wait_until 20 ctl put kept yes
+	ctl members move 3 "$(place 7)"
+	start 3
+	all_are_at 1 4 7
+	listens_only_at 3 "$(place 7)"
+}
+
+# No packet goes to the address of the documentation: the namespace has no route.
+a_server_that_is_shut_out_at_a_foreign_address_listens_on_all() {
+	stop 3
+	wait_until 20 ctl put kept yes
+	ctl members move 3 "192.0.2.1:$((port + 7))"
+	start 3
+	wait_until 20 listens_only_at 3 "0.0.0.0:$((port + 7))"
+	ctl_on 3 members move 3 "$(place 7)"
+	all_are_at 1 4 7
+	listens_only_at 3 "$(place 7)"
+}
+
+a_running_server_takes_its_port_along_once_that_is_free() {
+	ctl members move 3 "$(place 4)"
+	wait_until 20 grep 'WARN node.not_listening' "$cluster/node3/coordd.log"
+	listens_only_at 3 "$(place 7)"
+	stop 2
+	wait_until 20 listens_only_at 3 "$(place 4)"
+	wait_until 20 ctl members move 2 "$(place 5)"
+	start 2 --listen "$(place 5)"
+	all_are_at 1 5 4
 }
 
 # The client knows the first place from its command line, where node 2 is at the end.
@@ -181,6 +220,9 @@ run_cases \
 	a_mistyped_address_is_corrected_on_the_server_that_it_has_cut_off \
 	two_servers_swap_their_addresses \
 	a_server_whose_name_is_gone_starts_and_can_be_moved \
+	a_server_that_starts_at_its_old_address_goes_to_the_new_one \
+	a_server_that_is_shut_out_at_a_foreign_address_listens_on_all \
+	a_running_server_takes_its_port_along_once_that_is_free \
 	all_servers_are_renumbered \
 	two_survivors_move_and_the_third_is_replaced \
 	all_stop_cleanly
