@@ -102,7 +102,8 @@ static void insert(struct raft_config *c, const struct contact *contact)
 
 static void apply_moves(const struct node *n, struct raft_config *c)
 {
-	for (struct raft_server *s = c->servers; s < c->servers + c->n; s++) {
+	for (size_t i = 0; i < c->n; i++) {
+		struct raft_server *s = &c->servers[i];
 		const struct raft_server *moved = raft_config_find(&n->moves, s->id);
 
 		if (moved != NULL) {

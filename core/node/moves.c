@@ -55,8 +55,9 @@ static int keep(struct node *n, const struct raft_server *row, bool must_save)
 	struct raft_config all = {0};
 	int rc;
 
-	for (const struct raft_server *s = n->moves.servers; s < n->moves.servers + n->moves.n;
-		s++) {
+	for (size_t i = 0; i < n->moves.n; i++) {
+		const struct raft_server *s = &n->moves.servers[i];
+
 		if (s->id != row->id && !is_gone(n, s->id)) {
 			raft_config_insert(&all, s);
 		}
