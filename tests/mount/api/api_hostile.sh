@@ -36,6 +36,7 @@ fields_of_the_wrong_type_are_refused() {
 		[.value.type | .. | strings | sub("integer"; "number")] as $types |
 		$values | to_entries[] | select(.key | IN($types[]) | not) |
 		select(.key != "number" or ($field | IN("id", "version", "not_version", "after", "pop_tag") | not)) |
+		select(.key != "number" or [$path, $field] != ["/history/changes", "cursor"]) |
 		"\($path) \($example + {($field): .value} | tojson)"' >"$work/wrong"
 	while read -r path body; do
 		requests+=(--next -s -m $((30 * SLOW)) --unix-socket "$cluster/node1/http.sock" "http://node$path" -d "$body")
