@@ -104,7 +104,8 @@ a_client_that_reaches_only_one_server_is_a_problem() {
 	expect_status 1 on lib/coordfs status --check
 	spares lib/coordfs 1 'Any one server may fail now.'
 	cat /etc/hosts >"$work/etc/hosts"
-	wait_until 30 does_not_report "$work/n2" single_server
+	wait_until 30 does_not_report "$work/lib/coordfs" single_server
+	goes "$work/n2" single_server
 	kill -KILL "$machine"
 	stop_servers
 }

@@ -67,6 +67,7 @@ only_the_writers_of_bulk_wait_for_a_slow_replica() {
 	wait_until 20 server_is 2 '.lag_bytes == 0'
 	note "$(bypassed) bytes have gone into the log"
 	bypassed_is -lt 1000000
+	goes 1 store_replica_slow
 
 	# Another user of Redis fills the link for a minute.
 	head -c 20000 /dev/zero | redis 1 -r 600 -x set other >/dev/null
