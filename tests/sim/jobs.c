@@ -510,6 +510,9 @@ void jobs_start(struct sim *s)
 void jobs_free(struct sim *s)
 {
 	if (s->jobs != NULL) {
+		for (unsigned i = 0; i < s->jobs->n_actors; i++) {
+			free(s->jobs->actors[i].batch);
+		}
 		roaming_free(s);
 		free(s->jobs->given);
 		free(TAKE(s->jobs));

@@ -89,7 +89,7 @@ struct job {
 	uint64_t avoided;  /* a bit for each node that has asked for a retry elsewhere */
 	bool needs_reason; /* it was pushed after all members were known to keep reasons */
 	uint64_t not_before_us;
-	uint64_t paused_unix_ms; /* of the pause in which it was pushed; 0: none */
+	uint64_t pause; /* the number of the pause in which it was pushed; 0: none */
 	uint64_t dead_id;
 	bool present;
 	bool acked; /* a consumer has acknowledged the job; the last one is this: */
@@ -134,15 +134,16 @@ struct sim_actor {
 	uint64_t serial;      /* of the queue that was asked */
 	struct core_pop *pop; /* borrowed: waits, or has a message in hand */
 	bool waits;
-	bool for_lease;  /* `pop` is given to a lease, or returned */
-	bool only_new;   /* `pop` is that of a worker in a pause */
-	bool batches;    /* it waits for further messages behind that of `pop` */
-	unsigned job;    /* in flight, if `pop` is set and `waits` is not */
-	uint64_t place;  /* id of that message */
-	uint64_t has_us; /* since when */
-	bool fresh;      /* the job came in this turn; the turn's end checks it */
-	bool repeats;    /* a process was killed with unwritten values: the job may come again */
-	uint32_t kept;   /* the job waits for a takeover: the number of its delivery; else 0 */
+	bool for_lease;           /* `pop` is given to a lease, or returned */
+	bool only_new;            /* `pop` is that of a worker in a pause */
+	struct core_batch *batch; /* the core frees it after on_batch(), but not when it dies */
+	bool batches;             /* it waits for further messages behind that of `pop` */
+	unsigned job;             /* in flight, if `pop` is set and `waits` is not */
+	uint64_t place;           /* id of that message */
+	uint64_t has_us;          /* since when */
+	bool fresh;               /* the job came in this turn; the turn's end checks it */
+	bool repeats;  /* a process was killed with unwritten values: the job may come again */
+	uint32_t kept; /* the job waits for a takeover: the number of its delivery; else 0 */
 	struct sim_ahead ahead[JOBS_AHEAD_MAX]; /* in the order of the requests */
 };
 
@@ -178,6 +179,7 @@ struct jobs {
 	struct job_pause {
 		uint64_t queue;
 		uint64_t unix_ms;
+		uint64_t number;   /* the index of the log at its first look */
 	} pauses[JOBS_PAUSES_MAX]; /* at the last look */
 	unsigned n_pauses;
 	unsigned n_queues;

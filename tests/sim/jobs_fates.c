@@ -178,6 +178,7 @@ static void on_batch(void *arg)
 	struct core_pop *pop = TAKE(a->pop);
 	const bool alone = pop == NULL || core_pop_joined(pop) == NULL;
 
+	a->batch = NULL;
 	if (!a->batches) {
 		return; /* the process has died with its node */
 	}
@@ -202,10 +203,12 @@ bool jobs_take_batch(struct sim_actor *a)
 			return false;
 		}
 	}
-	a->batches =
-		!a->sim->jobs->queues[a->queue].sole && happens(a->sim, 500) &&
-		core_pop_message(core_of(a), a->pop, &m) &&
-		core_pop_more(core_of(a), a->pop, JOBS_BATCH_MAX, SIZE_MAX, on_batch, a) != NULL;
+	free(TAKE(a->batch)); /* of a node that has died */
+	if (!a->sim->jobs->queues[a->queue].sole && happens(a->sim, 500) &&
+		core_pop_message(core_of(a), a->pop, &m)) {
+		a->batch = core_pop_more(core_of(a), a->pop, JOBS_BATCH_MAX, SIZE_MAX, on_batch, a);
+	}
+	a->batches = a->batch != NULL;
 	return a->batches;
 }
 

@@ -95,10 +95,21 @@ static unsigned index_of(const struct jobs *j, const struct job *job)
 	return (unsigned)(job - j->jobs);
 }
 
-static bool lasts(const struct jobs *j, uint64_t queue, uint64_t paused_unix_ms)
+/* The number of the queue's pause at the last look, if it is still this one; otherwise 0. */
+static uint64_t lasting_pause(const struct jobs *j, const struct queue *q)
 {
 	for (unsigned i = 0; i < j->n_pauses; i++) {
-		if (j->pauses[i].queue == queue && j->pauses[i].unix_ms == paused_unix_ms) {
+		if (j->pauses[i].queue == q->serial && j->pauses[i].unix_ms == q->paused_unix_ms) {
+			return j->pauses[i].number;
+		}
+	}
+	return 0;
+}
+
+static bool lasts(const struct jobs *j, uint64_t queue, uint64_t pause)
+{
+	for (unsigned i = 0; i < j->n_pauses; i++) {
+		if (j->pauses[i].queue == queue && j->pauses[i].number == pause) {
 			return true;
 		}
 	}
@@ -107,29 +118,34 @@ static bool lasts(const struct jobs *j, uint64_t queue, uint64_t paused_unix_ms)
 
 void jobs_note_pause(const struct jobs *j, struct job *job, const struct queue *q)
 {
-	q = q->of != NULL ? q->of : q;
-	if (lasts(j, q->serial, q->paused_unix_ms)) { /* it had begun before the last look */
-		job->paused_unix_ms = q->paused_unix_ms;
-	}
+	job->pause = lasting_pause(j, q->of != NULL ? q->of : q);
 }
 
+/* The times of commands can fall, so a later pause may have the time of one that has ended. */
 void jobs_look_at_pauses(struct jobs *j, const struct state *st)
 {
-	j->n_pauses = 0;
+	struct job_pause pauses[JOBS_PAUSES_MAX];
+	unsigned n = 0;
+
 	for (const struct queue *q = state_queues(st); q != NULL; q = q->next) {
-		/* A pause is known by its time, so the log's time must have moved on since. */
+		/* From look to look, a pause is known by its time, so that must have moved on. */
 		if (q->attr.paused && q->paused_unix_ms < state_unix_ms(st)) {
-			ASSERT(j->n_pauses < JOBS_PAUSES_MAX);
-			j->pauses[j->n_pauses++] = (struct job_pause){q->serial, q->paused_unix_ms};
+			const uint64_t number = lasting_pause(j, q);
+
+			ASSERT(n < JOBS_PAUSES_MAX);
+			pauses[n++] = (struct job_pause){q->serial, q->paused_unix_ms,
+				number != 0 ? number : state_index(st)};
 		}
 	}
+	memcpy(j->pauses, pauses, n * sizeof *pauses);
+	j->n_pauses = n;
 }
 
 void jobs_check_pause(const struct sim_actor *a)
 {
 	const struct jobs *j = a->sim->jobs;
 
-	if (lasts(j, a->serial, j->jobs[a->job].paused_unix_ms)) {
+	if (lasts(j, a->serial, j->jobs[a->job].pause)) {
 		sim_fail(a->sim, "pause", "job %u is delivered while its queue is paused", a->job);
 	}
 }
