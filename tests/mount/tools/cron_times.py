@@ -67,7 +67,14 @@ def by_croniter(fields, after, count):
         texts[2] = texts[4] = "*"
     start = datetime.datetime.fromtimestamp(after, UTC)
     times = croniter(" ".join(texts), start, day_or=either, max_years_between_matches=41)
-    return [int(times.get_next()) for _ in range(count)]
+    found = [int(times.get_next()) for _ in range(count)]
+    # From a day that February lacks, croniter jumps past the first days of March. So ask again from that month's eve.
+    for year in range(start.year, datetime.datetime.fromtimestamp(found[-1], UTC).year + 1):
+        eve = datetime.datetime(year, 3, 1, tzinfo=UTC) - datetime.timedelta(seconds=1)
+        if eve > start:
+            march = croniter(" ".join(texts), eve, day_or=either, max_years_between_matches=41)
+            found += [int(march.get_next()) for _ in range(count)]
+    return sorted(set(found))[:count]
 
 
 def expressions(rand):
