@@ -24,7 +24,7 @@ far() { coordctl --url "$(cat proxy)" "$@"; }
 a_status_is_of_one_node_or_says_so() {
 	start_proxy "$(all_urls)"
 	far --json status >report 2>said
-	grep 'mixes answers' said || expect_equal 7 "$(sed -n '1~3p' requests | sort -u | wc -l)" "the reports of node 1"
+	grep 'mixes answers' said || expect_equal 8 "$(sed -n '1~3p' requests | sort -u | wc -l)" "the reports of node 1"
 	start_proxy "$(url 1)$(printf ",$(url 2)%.0s" {1..50})"
 	far status 2>said
 	grep 'mixes answers of the nodes 1 and 2' said

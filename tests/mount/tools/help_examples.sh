@@ -16,7 +16,7 @@ need_fuse
 trap 'machines_down; umount -q -l "$root/usr" || true; cleanup' EXIT
 
 # The machines have the programs of this one, below a layer that takes all changes.
-mkdir -p "$root"/{usr,etc,dev,proc,mnt,run,tmp,root} "$work"/layer/{upper,work}
+mkdir -p "$root"/{usr,etc,dev,proc,mnt,run,tmp,var/tmp,root} "$work"/layer/{upper,work}
 mount -t overlay none -o "lowerdir=/usr,upperdir=$work/layer/upper,workdir=$work/layer/work" "$root/usr" || skip_all "no overlay filesystem here"
 net_up 3 || skip_all "no network namespaces here"
 
