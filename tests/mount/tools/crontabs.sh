@@ -484,6 +484,7 @@ a_name_that_first_reaches_a_new_machine_is_a_problem() {
 	write a '# name: purge' "$NEVER true" '# name: save' "$NEVER true"
 	serve 1 a
 	wait_until 10 eval 'ctl ls once-per-cron | grep @copy'
+	wait_until 10 job_is purge true
 	ctl cron pause purge
 	stop 1
 	sed 1iCRONTAB_NAME=lines a >b

@@ -85,6 +85,7 @@ an_edit_that_comes_with_the_upgrade_keeps_the_pause() {
 		write crontab "$head" "$NEVER echo 1"
 		serve_older 1 crontab
 		wait_until 10 eval 'ctl ls -R | grep @copy'
+		wait_until 10 job_with 'echo 1'
 		ctl cron pause "$(ctl --json cron list | jq -r .name)"
 		stop 1
 		write crontab "$head" "$NEVER echo 2"
