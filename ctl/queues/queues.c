@@ -2,6 +2,7 @@
  * queues.c - coordctl queue list, peek, dead, delayed, set: commands that take no message.
  */
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "common/base64.h"
@@ -331,6 +332,24 @@ static void add_setting(cJSON *body, const struct queue_setting *s, uint64_t val
 	}
 }
 
+/* An older node ignores a setting that it does not know, and reports success for the others. */
+static void require_setting(struct client *c, const struct queue_setting *s)
+{
+	CLEANUP(answer_fini) struct answer a = client_must(c, "/version", NULL);
+	const cJSON *known = cJSON_GetObjectItemCaseSensitive(a.json, "queue_settings");
+	const cJSON *name;
+
+	cJSON_ArrayForEach(name, known)
+	{
+		if (cJSON_IsString(name) && strcmp(name->valuestring, s->name) == 0) {
+			return;
+		}
+	}
+	ctl_fail(CTL_FAILED,
+		"the node runs an older release, without the setting %s: upgrade that node first",
+		s->name);
+}
+
 int ctl_queue_set(const struct ctl *ctl)
 {
 	cJSON *body = message_queue(ctl->operands[0]);
@@ -346,6 +365,9 @@ int ctl_queue_set(const struct ctl *ctl)
 		ctl_usage("an option is missing: name a setting, such as --max-depth 1000");
 	}
 	when_check_queue(ctl, c);
+	if (ctl->settings[QUEUE_SETTING_PROTECT] != CTL_UNSET) {
+		require_setting(c, &queue_settings[QUEUE_SETTING_PROTECT]);
+	}
 	a = client_must(c, "/queue/set", body);
 	if (ctl->json) {
 		(void)fputs(a.text, stdout);

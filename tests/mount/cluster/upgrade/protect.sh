@@ -35,6 +35,8 @@ both_wait_for_the_last_server() {
 	absent "$(queue 1 jobs)"
 	ctl queue set --whole-lines yes other
 	expect_status 125 ctl queue set --protect yes other
+	expect_status 125 ctl_on 3 queue set --backoff 10s --protect yes other 2>said
+	grep -i upgrade said
 	printf half | expect_status 125 ctl queue push other
 	ctl_on 3 queue push other still-served
 	ctl queue delete other
@@ -47,6 +49,7 @@ both_wait_for_the_last_server() {
 an_old_client_uses_a_protected_queue_and_cannot_remove_it() {
 	cmp "$COORDFS_OLDER/coordd" "/proc/$(node_pid c1)/exe"
 	printf half | expect_status 125 ctl queue push jobs
+	expect_status 125 ctl_on c1 queue set --backoff 10s --protect no jobs
 	expect_failure rm "$(queue c1 jobs)" 2>"$work/said"
 	grep 'Operation not permitted' "$work/said"
 	expect_failure mv "$(queue c1 jobs)" "$(queue c1 renamed)"
