@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/files.h"
 #include "include/coordfs/shell_word.h"
 #include "ctl/http/client.h"
 #include "ctl/ctl.h"
@@ -265,13 +266,21 @@ static void print_valid(const struct core_token *t)
 
 const char *backup_seekable(const char *file)
 {
+	CLEANUP(closep) int fifo = -1;
+	struct stat st;
 	int spool;
 
 	if (strcmp(file, "-") != 0) {
-		return file;
+		if (stat(file, &st) < 0 || !S_ISFIFO(st.st_mode)) {
+			return file;
+		}
+		fifo = open(file, O_RDONLY | O_CLOEXEC);
+		if (fifo < 0) {
+			ctl_fail(CTL_FAILED, "%s: %s", file, strerror(errno));
+		}
 	}
 	spool = backup_spool(NULL);
-	copy(NULL, STDIN_FILENO, spool);
+	copy(NULL, fifo < 0 ? STDIN_FILENO : fifo, spool);
 	(void)dup2(spool, STDIN_FILENO); /* cannot fail; error messages name the file */
 	return "/dev/stdin";
 }

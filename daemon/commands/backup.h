@@ -8,7 +8,7 @@ struct client;
 
 /* Create a file without a name in TMPDIR. `c`: the node that is told of a failure, or NULL. */
 int backup_spool(struct client *c);
-/* Returns the path of the backup, which for "-" is a copy of standard input. */
+/* Returns the path of the backup, or of a copy if it is a pipe or "-", standard input. */
 const char *backup_seekable(const char *file);
 
 #endif

@@ -130,6 +130,9 @@ a_delay_that_has_ended_meanwhile_is_over() {
 	ctl queue restore - soon <backup 2>said
 	grep 'the queue is paused, as in the backup' said
 	wait_until 10 depth_is soon 1
+	ctl queue delete soon
+	ctl queue restore <(cat backup) soon
+	wait_until 10 depth_is soon 1
 }
 
 a_queue_that_exists_again_keeps_its_jobs_and_settings() {
