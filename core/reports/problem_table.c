@@ -409,11 +409,12 @@ static const struct problem_row rows[PROBLEMS_] = {
 			 "for ten times that long. A queue that waits for its `rate` is not stuck"},
 	[PROBLEM_QUEUE_FAILING] = {"queue_failing", "queue", "queue", PROBLEM_WARNING, SEEN_BY_ALL,
 		"CoordfsQueueFailing", "1m", "its jobs fail, and none succeeds",
-		"repair the workers, or what they need: `coordctl status` has the last reason. To "
-		"save the attempts of the jobs meanwhile, run `coordctl queue pause NAME`",
+		"repair the workers, or what they need. To save the attempts of the jobs "
+		"meanwhile, run `coordctl queue pause NAME`",
 		.cause = "a queue that is not paused has had failures and no success for "
 			 "`--worry-after`. One bad job in an otherwise idle queue does not count. "
-			 "While a job is in flight, the failures must have gone on for that long",
+			 "While a job is in flight, the failures must have gone on for that long. "
+			 "`coordctl status` shows the last reason",
 		.see = "guide/jobs.md#jobs-that-keep-failing"},
 	[PROBLEM_QUEUE_PAUSED] = {"queue_paused", "queue", "queue", PROBLEM_WARNING, SEEN_BY_ALL,
 		"CoordfsQueuePaused", "1h", "is paused, and messages wait",

@@ -469,7 +469,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "queue {{ $labels.queue }}: its jobs fail, and none succeeds"
-          description: "Next step: repair the workers, or what they need: `coordctl status` has the last reason. To save the attempts of the jobs meanwhile, run `coordctl queue pause -- '{{ $labels.queue | reReplaceAll `'` `'\\''` }}'`."
+          description: "Next step: repair the workers, or what they need. To save the attempts of the jobs meanwhile, run `coordctl queue pause -- '{{ $labels.queue | reReplaceAll `'` `'\\''` }}'`."
       - alert: CoordfsQueuePaused
         expr: max without (instance, pod, node) (coordfs_problem{problem="queue_paused"})
         for: 1h
