@@ -46,7 +46,7 @@ bool moment_parse(const char *text, const struct time_context *context, uint64_t
 	if (!quantity_parse_time(&(struct quantity)RANGE_AT, in_ms, context, &ms, ret_error)) {
 		return false;
 	}
-	*ret_us = ms * 1000 + us;
+	*ret_us = scan_time_backwards(in_ms, context, ms) * 1000 + us;
 	return true;
 }
 

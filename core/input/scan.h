@@ -15,6 +15,10 @@
 /* `is_seconds`: a number without a unit is seconds. */
 const char *scan_duration(const char *text, bool is_seconds, uint64_t *ret_ms);
 const char *scan_time(const char *text, const struct time_context *context, uint64_t *ret_unix_ms);
+/* scan_time() has read the text as `unix_ms`. If the text is a time of day without a date, this
+ * gives the last moment at which the clock has shown that time, and otherwise `unix_ms`. */
+uint64_t scan_time_backwards(
+	const char *text, const struct time_context *context, uint64_t unix_ms);
 
 /* The length of the word at `at`: letters of any alphabet. */
 size_t scan_word(const char *at);

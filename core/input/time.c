@@ -413,3 +413,25 @@ const char *scan_time(const char *text, const struct time_context *context, uint
 	*ret_unix_ms = unix_ms < 0 ? UINT64_MAX : (uint64_t)unix_ms;
 	return t.wrong;
 }
+
+uint64_t scan_time_backwards(const char *text, const struct time_context *context, uint64_t unix_ms)
+{
+	const struct items t = read_items(text);
+	const int64_t now_s = (int64_t)(context->now_unix_ms / 1000), today = now_s / DAY_S;
+
+	if (t.wrong != NULL || t.clock_ms == NONE || t.day != NONE || t.days_ahead != NONE) {
+		return unix_ms;
+	}
+	/* The local date may differ from that in UTC, and the clocks may skip an occurrence. */
+	for (int64_t day = today + 1; day >= today - 15; day--) {
+		int64_t moments[2];
+
+		for (size_t i = moments_on(&t, context, day, moments); i > 0; i--) {
+			if (moments[i - 1] / 1000 <= now_s &&
+				(t.weekday == NONE || t.weekday == weekday_of(day))) {
+				return (uint64_t)moments[i - 1];
+			}
+		}
+	}
+	return unix_ms;
+}

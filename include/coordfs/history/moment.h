@@ -6,7 +6,8 @@
 
 #include "include/coordfs/quantity.h"
 
-/* As quantity_parse_time(), with six decimals of a second; further ones are cut off. */
+/* As quantity_parse_time(), with six decimals of a second; further ones are cut off. A time of day
+ * without a date is its last occurrence, and not its next. */
 bool moment_parse(const char *text, const struct time_context *context, uint64_t *ret_us,
 	struct quantity_error *ret_error);
 

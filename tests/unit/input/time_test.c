@@ -3,6 +3,7 @@
  */
 #include <time.h>
 
+#include "include/coordfs/history/moment.h"
 #include "tests/unit/input/draw.h"
 
 #define BERLIN "CET-1CEST,M3.5.0,M10.5.0/3"
@@ -225,6 +226,45 @@ static void random_times_of_day_are_the_next_that_the_clock_shows(void **state)
 	}
 }
 
+static void assert_moment(const char *text, uint64_t unix_s)
+{
+	uint64_t us = 0;
+
+	assert_true(moment_parse(text, &context, &us, NULL));
+	if (us != unix_s * 1000000) {
+		fail_msg("TZ=%s, now %" PRIu64 ": '%s' is %" PRIu64 " us, not %" PRIu64 " s",
+			getenv("TZ"), context.now_unix_ms, text, us, unix_s);
+	}
+}
+
+static void a_time_of_day_in_a_history_is_its_last_occurrence(void **state)
+{
+	be_at(BERLIN, JAN_31); /* 07:00 there */
+	assert_moment("7:00", JAN_31);
+	assert_moment("6:59", JAN_31 - 60);
+	assert_moment("7:01", JAN_31 - DAY_S + 60);
+	assert_moment("05:00Z", JAN_31 - 3600);
+	assert_moment("thu 08:00", JAN_31 - 7 * DAY_S + 3600);
+	assert_moment("today 08:00", JAN_31 + 3600);
+	assert_moment("Jan 31 08:00", JAN_31 + 3600);
+	assert_moment("now + 1h", JAN_31 + 3600);
+	assert_moment("@1896069601", JAN_31 + 1);
+	for (uint64_t round = ROUNDS; round > 0; round--) {
+		const uint64_t now_s = draw_moment();
+		const uint64_t some_s = draw_moment() / 1800 * 1800;
+		uint64_t last_s = now_s / 1800 * 1800;
+		struct tm want;
+
+		be_at(zones[draw(ARRAY_SIZE(zones))], now_s);
+		want = local(some_s);
+		while (local(last_s).tm_hour != want.tm_hour ||
+			local(last_s).tm_min != want.tm_min) {
+			last_s -= 1800;
+		}
+		assert_moment(print("%H:%M", some_s, false), last_s);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -235,6 +275,7 @@ int main(void)
 		cmocka_unit_test(a_time_of_day_is_its_next_occurrence_when_the_clocks_change),
 		cmocka_unit_test(random_times_are_read_back_in_each_form),
 		cmocka_unit_test(random_times_of_day_are_the_next_that_the_clock_shows),
+		cmocka_unit_test(a_time_of_day_in_a_history_is_its_last_occurrence),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
