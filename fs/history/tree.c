@@ -1,12 +1,13 @@
 /*
- * tree.c - the operations on history/. Each asks the core one question, and a listing one for each
- * page. The kernel checks the former modes, and the core checks who may read the history.
+ * tree.c - the operations on history/. Each read asks the core one question, and a listing one for
+ * each page. The kernel checks the former modes, and the core checks who may read the history.
  */
 #include "fs/history/history.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <sys/file.h>
 
 #include "include/coordfs/history/moment.h"
 #include "include/coordfs/util.h"
@@ -165,6 +166,30 @@ static void read_file(struct fs *fs, fuse_req_t req, struct inode *inode, size_t
 	history_request(&r);
 }
 
+/* --- locks ------------------------------------------------------------------------------------ */
+
+/* Readers such as SQLite take shared locks. Exclusive ones are refused, so a shared lock never has
+ * a conflict, and needs no record. */
+static void lock_file(
+	struct fs *fs, fuse_req_t req, struct inode *inode, int op, struct fuse_file_info *fi)
+{
+	(void)fuse_reply_err(req, (op & LOCK_EX) != 0 ? EROFS : 0); /* nothing to undo */
+}
+
+static void lock_range(struct fs *fs, fuse_req_t req, struct inode *inode, const struct flock *lock,
+	bool wait, struct fuse_file_info *fi)
+{
+	(void)fuse_reply_err(req, lock->l_type == F_WRLCK ? EROFS : 0); /* nothing to undo */
+}
+
+static void test_range(struct fs *fs, fuse_req_t req, struct inode *inode, const struct flock *lock,
+	struct fuse_file_info *fi)
+{
+	const struct flock none = {.l_type = F_UNLCK};
+
+	(void)fuse_reply_lock(req, &none); /* the caller may be gone */
+}
+
 /* --- changes ---------------------------------------------------------------------------------- */
 
 static void refuse_removal(struct fs *fs, fuse_req_t req, struct inode *dir, const char *name)
@@ -192,6 +217,9 @@ static const struct inode_ops history_ops = {
 	.readlink = read_link,
 	.open = open_file,
 	.read = read_file,
+	.flock = lock_file,
+	.setlk = lock_range,
+	.getlk = test_range,
 };
 
 /* --- the mount -------------------------------------------------------------------------------- */

@@ -65,6 +65,24 @@ a_removed_directory_is_copied_back() {
 	(cd "$(mnt c1)/history" && TZ=UTC ctl history app/ | awk 'NR == 2 { print $1 }' | xargs -I{} find . -maxdepth 1 -name {}) | grep .
 }
 
+sql() { python3 -c 'import sqlite3, sys; print(*sqlite3.connect(sys.argv[1], isolation_level=None).execute(sys.argv[2]))' "$@"; } # FILE STATEMENT
+
+a_reader_of_the_past_gets_its_shared_lock() {
+	local at machine db
+	keep tables
+	sql "$(value 1 tables/db)" 'create table t as select 7'
+	at=$(moment tables)
+	sql "$(value 1 tables/db)" 'drop table t'
+	for machine in 1 c1; do
+		db=$(past $machine "$at" tables/db)
+		expect_equal "(7,)" "$(sql "$db" 'select * from t')" "the former table"
+		flock -s "$db" flock -s -n "$db" true
+		fails_with 'Read-only' flock -x 3 3<"$db"
+		python3 -c 'import os; os.lockf(0, os.F_TEST, 0)' <"$db"
+	done
+	ctl history --keep 0 tables/
+}
+
 is_gone_by_ttl() { absent "$(value 1 moves/brief)" && ctl history moves/brief | grep expired; }
 
 # Checks V29, V30.
@@ -266,6 +284,7 @@ redis_keeps_former_bytes() {
 
 run_cases \
 	a_removed_directory_is_copied_back \
+	a_reader_of_the_past_gets_its_shared_lock \
 	each_kind_of_change_is_listed_with_its_author \
 	a_moment_that_is_not_there_is_an_error \
 	a_full_history_drops_its_oldest_entries \
