@@ -216,8 +216,8 @@ static int change(const struct ctl *ctl, struct client *c, const char *key)
 		CLEANUP(freep) char *shown = table_text(key, true);
 
 		(void)fprintf(stderr,
-			"coordctl: %s: no entry has former bytes of that key: check its name, and "
-			"replace a secret before you erase it\n",
+			"coordctl: %s: no entry has former bytes of that key: check its name, give "
+			"the target of a symbolic link, and replace a secret before you erase it\n",
 			shown);
 	}
 	return CTL_OK;
