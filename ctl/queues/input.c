@@ -120,11 +120,6 @@ void input_begin_list(struct input *in)
 	find_line_end(in);
 }
 
-bool input_is_mark(const char *data, size_t len)
-{
-	return len == 3 && memcmp(data, "\xef\xbb\xbf", len) == 0;
-}
-
 /* A queue is a regular file too, but each read takes a job. */
 static bool is_queue(int fd)
 {

@@ -26,9 +26,6 @@ void input_fini(struct input *in);
  * A list without a line feed ends its lines with CR, as spreadsheets save it for the Macintosh. */
 void input_begin_list(struct input *in);
 
-/* Are these bytes the byte order mark of UTF-8, and nothing else? */
-bool input_is_mark(const char *data, size_t len);
-
 /* The last byte that input_getc() will return, if standard input is a regular file. EOF: there is
  * none, or it is not known. */
 int input_last_of_file(const struct input *in);

@@ -332,9 +332,6 @@ static void add_input(struct pusher *p, uint64_t end_ms)
 
 		while (len < size && (byte = next_byte(p, &in)) != EOF && (whole || byte != end)) {
 			data[len++] = (char)byte;
-			if (is_text && input_is_mark(data, len)) {
-				len = 0; /* cat(1) has joined several lists */
-			}
 		}
 		if (in.error != 0) {
 			flush(p);

@@ -535,8 +535,7 @@ pushes() {
 
 a_list_may_come_from_windows() {
 	pushes '\xef\xbb\xbfone\r\n\r\ntwo\r\n' 'one\n\ntwo\n'
-	pushes 'one\r\n\xef\xbb\xbftwo\nth\rree\r\r\nfour\r' 'one\ntwo\nth\rree\r\nfour\r\n'
-	pushes 'one\xef\xbb\xbf\n\xef\xbb\xbf\xef\xbb\xbftwo\n\xef\xbb\xbf' 'one\xef\xbb\xbf\ntwo\n'
+	pushes 'one\r\n\xef\xbb\xbftwo\nth\rree\r\r\nfour\r' 'one\n\xef\xbb\xbftwo\nth\rree\r\nfour\r\n'
 	pushes '\xef\xbb\xbf' ''
 	pushes '\xef\xbbone' '\xef\xbbone\n'
 	printf 'one\r\n' | ctl 1 queue push --whole list
