@@ -39,6 +39,19 @@ static ssize_t read_in_time(struct input *in)
 	return read(STDIN_FILENO, in->ahead + in->len, in->size - in->len);
 }
 
+/* The same for a preview. It ends at the file's size, which is 0 for a stream such as in /proc. */
+static ssize_t read_preview(struct input *in)
+{
+	ssize_t n;
+
+	if (in->offset < 0 || in->offset >= in->file_size) {
+		return 0;
+	}
+	n = pread(STDIN_FILENO, in->ahead + in->len, in->size - in->len, in->offset);
+	in->offset += MAX(n, 0);
+	return n;
+}
+
 /* `at` is less than `in->size`. */
 static int peek(struct input *in, size_t at)
 {
@@ -46,7 +59,7 @@ static int peek(struct input *in, size_t at)
 		in->ahead = xmalloc(in->size);
 	}
 	while (in->len <= at && !in->ended) {
-		ssize_t n = read_in_time(in);
+		ssize_t n = in->is_preview ? read_preview(in) : read_in_time(in);
 
 		in->error = n < 0 && errno != EINTR ? errno : 0;
 		in->ended = n == 0 || in->error != 0;
@@ -126,18 +139,19 @@ static bool is_queue(int fd)
 	return fgetxattr(fd, "user.coordfs.depth", NULL, 0) >= 0;
 }
 
-int input_last_of_file(const struct input *in)
+struct input input_preview(const struct input *in)
 {
 	const off_t at = lseek(STDIN_FILENO, 0, SEEK_CUR);
-	unsigned char last;
+	struct input preview = {
+		.size = in->size, .cr_ends_lines = in->cr_ends_lines, .is_preview = true};
 	struct stat st;
 
-	if (at < 0 || fstat(STDIN_FILENO, &st) < 0 || !S_ISREG(st.st_mode) ||
-		at - (off_t)(in->len - in->at) >= st.st_size || is_queue(STDIN_FILENO) ||
-		pread(STDIN_FILENO, &last, 1, st.st_size - 1) != 1) {
-		return EOF;
+	if (at >= 0 && fstat(STDIN_FILENO, &st) == 0 && S_ISREG(st.st_mode) &&
+		!is_queue(STDIN_FILENO)) {
+		preview.offset = at - (off_t)(in->len - in->at);
+		preview.file_size = st.st_size;
 	}
-	return last == '\r' && in->cr_ends_lines ? '\n' : last;
+	return preview;
 }
 
 int input_getc(struct input *in)

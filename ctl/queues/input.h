@@ -7,6 +7,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 /* Initialise as {.size = N}. */
 struct input {
@@ -18,6 +19,8 @@ struct input {
 	int error; /* errno of a read that has failed */
 	bool ended;
 	bool cr_ends_lines; /* see input_begin_list() */
+	bool is_preview;    /* see input_preview(); only a preview has the next two */
+	off_t offset, file_size;
 };
 
 void input_fini(struct input *in);
@@ -26,9 +29,9 @@ void input_fini(struct input *in);
  * A list without a line feed ends its lines with CR, as spreadsheets save it for the Macintosh. */
 void input_begin_list(struct input *in);
 
-/* The last byte that input_getc() will return, if standard input is a regular file. EOF: there is
- * none, or it is not known. */
-int input_last_of_file(const struct input *in);
+/* An input with the bytes that `in` will return, which takes none of them away. It is empty unless
+ * standard input is a regular file. Call input_fini() for it. */
+struct input input_preview(const struct input *in);
 
 /* As getc(stdin), but a CR that ends a line becomes a line feed. */
 int input_getc(struct input *in);

@@ -28,6 +28,8 @@
 #define BATCH_MESSAGES 8192u
 #define BATCH_BYTES (512u << 10)
 
+#define TOO_LARGE "is too large: the limit is %u KiB. Split it, or keep its data in cache/"
+
 struct pusher {
 	const struct ctl *ctl;
 	uint64_t at_unix_ms; /* 0: none */
@@ -200,10 +202,7 @@ static void add(struct pusher *p, const char *data, size_t len)
 		flush(p);
 	}
 	if (len > CORE_MESSAGE_MAX) {
-		ctl_fail(CTL_FAILED,
-			"a message is too large: the limit is %u KiB. Split it, or keep its data "
-			"in cache/",
-			CORE_MESSAGE_MAX >> 10);
+		ctl_fail(CTL_FAILED, "a message " TOO_LARGE, CORE_MESSAGE_MAX >> 10);
 	}
 	if (p->awaited != NULL) {
 		batch_note_job(p->awaited, data, len);
@@ -245,6 +244,29 @@ static int next_byte(struct pusher *p, struct input *in)
 	return input_getc(in);
 }
 
+/* Read a line without its end, or with --whole all input, but at most `in->size` bytes. Returns the
+ * last byte that was read, or EOF. */
+static int read_message(struct pusher *p, struct input *in, char *ret_data, size_t *ret_len)
+{
+	const bool whole = p->ctl->whole, is_text = !whole && !p->ctl->null;
+	const int end = p->ctl->null ? '\0' : '\n';
+	size_t len = 0;
+	int byte = EOF;
+
+	while (len < in->size && (byte = next_byte(p, in)) != EOF && (whole || byte != end)) {
+		ret_data[len++] = (char)byte;
+	}
+	if (in->error != 0) {
+		flush(p);
+		ctl_fail(CTL_FAILED, "standard input cannot be read: %s", strerror(in->error));
+	}
+	if (is_text && byte == '\n' && len > 0 && ret_data[len - 1] == '\r') {
+		len--;
+	}
+	*ret_len = len;
+	return byte;
+}
+
 /* Call it for each line before it is added. */
 static void warn_if_blank(struct pusher *p, const char *line, size_t len)
 {
@@ -260,20 +282,40 @@ static void warn_if_blank(struct pusher *p, const char *line, size_t len)
 	}
 }
 
-/* The end of a file is known beforehand. If its other lines were pushed, a second try would double
- * them. */
-static void check_end_of_file(struct pusher *p, const struct input *in)
+/* The lines of a file are known beforehand. If those before a bad one were pushed, a second try
+ * would double them. */
+static void check_file(struct pusher *p, const struct input *in)
 {
 	const char *end = p->ctl->null ? "NUL" : "newline";
-	const int last = input_last_of_file(in);
+	CLEANUP(input_fini) struct input preview = input_preview(in);
+	CLEANUP(freep) char *data = xmalloc(in->size);
+	size_t len = 0;
+	int byte = 0;
 
-	if (last != EOF && last != (p->ctl->null ? '\0' : '\n') && make_queue(p, false)) {
+	for (size_t line = 1; byte != EOF; line++) {
+		byte = read_message(p, &preview, data, &len);
+		if (len > CORE_MESSAGE_MAX) {
+			ctl_fail(CTL_FAILED, "%s: nothing is pushed: line %zu " TOO_LARGE,
+				p->ctl->operands[0], line, CORE_MESSAGE_MAX >> 10);
+		}
+	}
+	if (len > 0 && make_queue(p, false)) {
 		ctl_fail(CTL_FAILED,
 			"%s: nothing is pushed: the last line of the file has no %s at its end, "
 			"and "
 			"the queue has the setting whole_lines. If that line is complete, add the "
 			"%s",
 			p->ctl->operands[0], end, end);
+	}
+}
+
+/* Call it for each line before it is added. */
+static void check_size(struct pusher *p, size_t len)
+{
+	if (len > CORE_MESSAGE_MAX) {
+		flush(p);
+		ctl_fail(CTL_FAILED, "%s: line %zu " TOO_LARGE, p->ctl->operands[0], p->pushed + 1,
+			CORE_MESSAGE_MAX >> 10);
 	}
 }
 
@@ -315,7 +357,6 @@ static void warn_if_nul(const char *line, size_t len)
 static void add_input(struct pusher *p, uint64_t end_ms)
 {
 	const bool whole = p->ctl->whole, is_text = !whole && !p->ctl->null;
-	const int end = p->ctl->null ? '\0' : '\n';
 	size_t size = CORE_MESSAGE_MAX + 2; /* room for a carriage return, or for a byte too many */
 	CLEANUP(freep) char *data = xmalloc(size);
 	CLEANUP(input_fini) struct input in = {.size = size, .end_ms = end_ms};
@@ -325,25 +366,16 @@ static void add_input(struct pusher *p, uint64_t end_ms)
 		input_begin_list(&in);
 	}
 	if (!whole) {
-		check_end_of_file(p, &in);
+		check_file(p, &in);
 	}
 	do {
-		size_t len = 0;
+		size_t len;
 
-		while (len < size && (byte = next_byte(p, &in)) != EOF && (whole || byte != end)) {
-			data[len++] = (char)byte;
-		}
-		if (in.error != 0) {
-			flush(p);
-			ctl_fail(CTL_FAILED, "standard input cannot be read: %s",
-				strerror(in.error));
-		}
-		if (is_text && byte == '\n' && len > 0 && data[len - 1] == '\r') {
-			len--;
-		}
+		byte = read_message(p, &in, data, &len);
 		if (whole) {
 			add(p, data, len);
 		} else if (len > 0 || byte != EOF) {
+			check_size(p, len);
 			if (byte == EOF) {
 				check_cut(p, &in);
 				warn_if_nul(data, len);

@@ -151,6 +151,17 @@ with_whole_lines_a_file_is_pushed_whole_or_not_at_all() {
 	done
 	printf 'a\0b\n' >list
 	expect_status 125 ctl queue push -0 saved <list
+	{ printf 'a\nb\n' && head -c $(((960 << 10) + 1)) /dev/zero | tr '\0' x && printf '\nc\n'; } >list
+	expect_status 125 ctl queue push saved <list 2>said
+	grep 'nothing is pushed: line 3 is too large' said
+	tr '\n' '\0' <list >ended_by_nul
+	expect_status 125 ctl queue push -0 saved <ended_by_nul 2>said
+	grep 'nothing is pushed: line 3 is too large' said
+	expect_status 125 ctl queue push piped < <(cat list) 2>said
+	grep 'piped: line 3 is too large' said
+	expect_equal 2 "$(queue_attribute 1 piped depth)" "jobs before the large line of a pipe"
+	{ head -c $((960 << 10)) /dev/zero | tr '\0' x && printf '\r\n'; } >list
+	ctl queue push longest <list
 	expect_equal 0 "$(queue_attribute 1 saved depth)" "jobs of the refused files"
 	for list in '' '\xef\xbb\xbf' 'a\n' '\xef\xbb\xbfb\r\n' 'c\rd\r'; do
 		printf %b "$list" >list
