@@ -120,7 +120,7 @@ static bool answer_ended(const struct history_call *c, const struct history_answ
 }
 
 /* All histories share their room, so not everybody may take much of it. */
-static bool may_exceed_defaults(const struct history_call *c)
+static bool may_exceed_default(const struct history_call *c)
 {
 	const struct core_token *token = api_token(c->api, c->request);
 	const struct rights *of_machine = core_rights(c->api->o.core);
@@ -146,10 +146,9 @@ void api_history_set(struct api *a, struct http_request *r, const struct fields 
 			"cache/, such as app");
 		return;
 	}
-	if ((to.max_bytes > HISTORY_BYTES_DEFAULT || to.max_entries > HISTORY_ENTRIES_DEFAULT) &&
-		!may_exceed_defaults(&call)) {
+	if (to.max_bytes > HISTORY_BYTES_DEFAULT && !may_exceed_default(&call)) {
 		(void)api_forbid(r, "only root and tokens without limits may give a history more "
-				    "than 64 MiB or 100000 entries: give lower limits, or none");
+				    "than 64 MiB: give a lower limit, or none");
 		return;
 	}
 	c = history_call_wait(&call);

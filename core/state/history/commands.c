@@ -27,7 +27,7 @@ static enum status first_setting(const struct state *s, struct core_name name,
 	*ret_setting = (struct history_setting){.dir = name,
 		.owner = dir->uid,
 		.max_bytes = HISTORY_BYTES_DEFAULT,
-		.max_entries = HISTORY_ENTRIES_DEFAULT};
+		.max_entries = HISTORY_ENTRIES_MAX};
 	return user.privileged || user.uid == dir->uid ? ST_OK : ST_DENIED;
 }
 
@@ -50,8 +50,7 @@ static enum status set(struct state *s, const Wire__HistorySet *w, bool is_limit
 		history_end(s, h);
 		return ST_OK;
 	}
-	if (is_limited && (w->max_bytes > HISTORY_BYTES_DEFAULT ||
-				  w->max_entries > HISTORY_ENTRIES_DEFAULT)) {
+	if (is_limited && w->max_bytes > HISTORY_BYTES_DEFAULT) {
 		return ST_DENIED; /* the client's own API refuses this first */
 	}
 	if (h != NULL) {

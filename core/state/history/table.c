@@ -152,9 +152,12 @@ void history_drop_all(struct state *s, struct history *h)
 	}
 }
 
-/* A client with limits could claim any time, and so empty the histories of others. */
+/* A client with limits could claim any time, and so empty the histories of others. All histories
+ * may be due at once, as after a long stop, and then the next commands drop the rest. */
 void histories_expire(struct state *s)
 {
+	size_t dropped = 0;
+
 	if (steady_ms(s) < s->histories->due_ms || s->command->limited_by != 0) {
 		return;
 	}
@@ -163,11 +166,12 @@ void histories_expire(struct state *s)
 		while (h->entries.n > 0) {
 			const uint64_t due_ms = end_ms(h, history_ring_at(&h->entries, 0));
 
-			if (due_ms > steady_ms(s)) {
+			if (due_ms > steady_ms(s) || dropped == HISTORY_ENTRIES_MAX) {
 				s->histories->due_ms = MIN(s->histories->due_ms, due_ms);
 				break;
 			}
 			drop_oldest(s, h);
+			dropped++;
 		}
 	}
 }

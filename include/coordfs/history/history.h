@@ -18,8 +18,8 @@
 #define HISTORY_BYTES_DEFAULT (UINT64_C(64) << 20)
 #define HISTORY_BYTES_MIN (UINT64_C(1) << 20)
 #define HISTORY_BYTES_TOTAL (UINT64_C(1) << 30) /* the sum of the limits of all histories */
-#define HISTORY_ENTRIES_DEFAULT 100000u
-#define HISTORY_ENTRIES_MAX 1000000u
+/* Also the default. One command may make or drop so many entries, in one turn of each server. */
+#define HISTORY_ENTRIES_MAX 100000u
 /* clang-format off */
 #define RANGE_HISTORY_BYTES(type) {QUANTITY_##type, HISTORY_BYTES_MIN, HISTORY_BYTES_TOTAL}
 #define RANGE_HISTORY_ENTRIES {QUANTITY_COUNT, 1, HISTORY_ENTRIES_MAX}

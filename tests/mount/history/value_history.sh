@@ -211,7 +211,6 @@ only_root_exceeds_the_default_limits() {
 	local token
 	install -d -o 4001 "$(value 1 greedy)"
 	fails_with 'without limits' as 4001 coordctl history --keep 1h --max-bytes 65M greedy/
-	fails_with 'without limits' as 4001 coordctl history --keep 1h --max-entries 100001 greedy/
 	as 4001 coordctl history --keep 1h --max-bytes 64M greedy/
 	token=$(ctl token --http --name greedy --allow write:cache/greedy/ --quota 1M)
 	api 1 /history/set -H "Authorization: Bearer $token" -d '{"key":"greedy","keep":60,"max_bytes":100000000}' | grep 'without limits'

@@ -385,6 +385,35 @@ static void all_limits_together_have_a_limit(void **state)
 	assert_status(f, ST_OK);
 }
 
+static void one_command_makes_or_drops_a_limited_number_of_entries(void **state)
+{
+	struct state_fixture *f = *state;
+	const struct history *app, *other;
+	char path[32];
+
+	(void)keep_app(f);
+	KEEP(f, "app", .keep_ms = HOUR_MS, .max_entries = HISTORY_ENTRIES_MAX + 1);
+	assert_status(f, ST_TOO_BIG);
+	make_dir(f, "other");
+	make_dir(f, "other/d");
+	for (unsigned i = 0; i < 1000; i++) {
+		(void)snprintf(path, sizeof path, "other/d/%u", i);
+		create(f, path);
+	}
+	KEEP(f, "other", .keep_ms = HOUR_MS);
+	app = history_at(f, "app");
+	other = history_at(f, "other");
+	while (app->entries.n + other->entries.n <= HISTORY_ENTRIES_MAX) {
+		rename_at(f, "other/d", "app/d", false);
+		rename_at(f, "app/d", "other/d", false);
+	}
+	f->unix_ms += HOUR_MS;
+	seal(f);
+	assert_in_range(app->entries.n + other->entries.n, 1, 2002);
+	seal(f);
+	assert_int_equal(app->entries.n + other->entries.n, 0);
+}
+
 static void names_and_changes_come_in_pages(void **state)
 {
 	struct state_fixture *f = *state;
@@ -522,6 +551,7 @@ int main(void)
 		unit_test_with_state(a_full_history_drops_only_its_own_oldest_entries),
 		unit_test_with_state(an_entry_stays_as_long_as_was_asked),
 		unit_test_with_state(all_limits_together_have_a_limit),
+		unit_test_with_state(one_command_makes_or_drops_a_limited_number_of_entries),
 		unit_test_with_state(names_and_changes_come_in_pages),
 		unit_test_with_state(a_history_stays_with_its_first_owner),
 		unit_test_with_state(a_write_that_keeps_the_version_is_recorded),
