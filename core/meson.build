@@ -212,6 +212,7 @@ core_sources = files(
   'state/history/names.c',
   'state/history/pieces.c',
   'state/history/record.c',
+  'state/history/set_backs.c',
   'state/history/table.c',
   'state/history/view.c',
   'state/leases/cluster_lease.c',

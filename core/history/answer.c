@@ -14,8 +14,6 @@
 
 /* A moment that is so little ahead is waited for: the asker's clock is not the cluster's. */
 #define AHEAD_MAX_US UINT64_C(100000)
-/* A history clock that is further ahead than this shows that the cluster's was set back. */
-#define SET_BACK_US (60 * UINT64_C(1000000))
 /* Names or entries that one page looks at, and its bytes. Arbitrary: a turn stays short. */
 #define EXAMINED_MAX 16384u
 #define PAGE_BYTES_MAX (1u << 20)
@@ -146,15 +144,27 @@ static const struct history *history_asked(struct history_inquiry *q)
 	return st == ST_OK || refuse(q, st) ? h : NULL;
 }
 
-/* After the clock is set back, changes get dates in the future. A moment before the present may
- * then lie between such changes, unless a later one has an earlier date than the present. */
-static bool is_misdated(const struct history_inquiry *q, const struct history *h)
+/* Does a history begin at the moment, or have a change at it or just after it? */
+static bool is_listed(const struct state *s, uint64_t at_us)
 {
-	const size_t past = history_ring_until(&h->entries, q->now_us);
+	for (const struct history *h = state_histories(s); h != NULL; h = h->hh.next) {
+		const size_t n = history_ring_until(&h->entries, at_us + 1);
 
-	return state_history_clock(q->state) > q->now_us + SET_BACK_US &&
-	       q->question->at_us <= q->now_us && past < h->entries.n &&
-	       (past == 0 || history_ring_at(&h->entries, past - 1)->time_us < q->question->at_us);
+		if (h->setting.since_us == at_us ||
+			(n > 0 && history_ring_at(&h->entries, n - 1)->time_us >= at_us)) {
+			return true;
+		}
+	}
+	return false;
+}
+
+/* A listed time names a change, and so means one tree whatever the clock has done. */
+static bool is_unambiguous(const struct history_inquiry *q)
+{
+	const uint64_t at_us = q->question->at_us;
+
+	return !state_history_passed_twice(q->state, at_us) || is_listed(q->state, at_us) ||
+	       miss(q, HISTORY_CLOCK_SET_BACK);
 }
 
 /* HISTORY_MISSES_: the history has the moment, or will have it in an instant. */
@@ -165,10 +175,7 @@ static enum history_miss lack_of(const struct history_inquiry *q, const struct h
 	if (at_us > MAX(q->now_us + AHEAD_MAX_US, state_history_clock(q->state))) {
 		return HISTORY_FUTURE;
 	}
-	if (at_us < h->setting.since_us) {
-		return HISTORY_TOO_EARLY;
-	}
-	return is_misdated(q, h) ? HISTORY_CLOCK_SET_BACK : HISTORY_MISSES_;
+	return at_us < h->setting.since_us ? HISTORY_TOO_EARLY : HISTORY_MISSES_;
 }
 
 static bool has_moment(const struct history_inquiry *q, const struct history *h)
@@ -178,7 +185,7 @@ static bool has_moment(const struct history_inquiry *q, const struct history *h)
 	if (why == HISTORY_TOO_EARLY) {
 		add_setting(q, h);
 	}
-	return why == HISTORY_MISSES_ || miss(q, why);
+	return why == HISTORY_MISSES_ ? is_unambiguous(q) : miss(q, why);
 }
 
 static bool any_has_moment(const struct history_inquiry *q)
@@ -189,7 +196,7 @@ static bool any_has_moment(const struct history_inquiry *q)
 		h != NULL && why != HISTORY_MISSES_; h = h->hh.next) {
 		why = lack_of(q, h);
 	}
-	return why == HISTORY_MISSES_ || miss(q, why);
+	return why == HISTORY_MISSES_ ? is_unambiguous(q) : miss(q, why);
 }
 
 static bool is_final(const struct history_inquiry *q)

@@ -331,6 +331,7 @@ void command_apply(struct state *s, uint64_t index, const Wire__Command *cmd)
 	s->n_granted = 0;
 	s->n_pushed = 0;
 	if (s->histories != NULL) {
+		set_backs_note(s);
 		histories_expire(s);
 	}
 	if (cmd->op_case == WIRE__COMMAND__OP_SESSION_OPEN) {

@@ -6,7 +6,7 @@
  * summed.
  */
 #include "core/state/internal.h"
-#include "core/state/history/history.h"
+#include "core/state/history/internal.h"
 #include "core/state/queues/finished.h"
 #include "core/state/queues/last_run.h"
 #include "core/state/queues/leased.h"
@@ -329,6 +329,10 @@ static void add_histories(uint64_t *h, const struct state *s)
 			set->keep_ms, set->max_bytes, set->max_entries, set->since_us};
 
 		add_bytes(h, words, sizeof words);
+		for (size_t i = 0; i < s->histories->set_backs.n; i++) {
+			add(h, s->histories->set_backs.from_us[i]);
+			add(h, s->histories->set_backs.until_us[i]);
+		}
 		add_bytes(h, set->dir.bytes, set->dir.len);
 		for (size_t i = 0; i < of->entries.n; i++) {
 			add_history_entry(h, history_ring_at(&of->entries, i));

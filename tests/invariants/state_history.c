@@ -57,6 +57,15 @@ static size_t check_history(const struct state *s, const struct history *h)
 	return n_away;
 }
 
+static void check_set_backs(const struct set_backs *b, uint64_t clock_us)
+{
+	ASSERT(b->n <= SET_BACKS_MAX);
+	for (size_t i = 0; i < b->n; i++) {
+		ASSERT(i == 0 || b->until_us[i - 1] < b->from_us[i]);
+		ASSERT(b->from_us[i] <= b->until_us[i] && b->until_us[i] <= clock_us);
+	}
+}
+
 void histories_check(const struct state *s)
 {
 	size_t n_away = 0;
@@ -65,6 +74,7 @@ void histories_check(const struct state *s)
 		return;
 	}
 	ASSERT(!s->thin && s->histories->all != NULL && s->histories->n_notes == 0);
+	check_set_backs(&s->histories->set_backs, s->histories->clock_us);
 	for (const struct history *h = state_histories(s); h != NULL; h = h->hh.next) {
 		n_away += check_history(s, h);
 	}

@@ -181,6 +181,10 @@ static void answered(void *arg, const struct history_answer *a)
 	if (is_refused && !rules_only_read(h->sim, h->node) && !sim_has(h->sim, WITH_NEW_TOKENS)) {
 		sim_fail(h->sim, "history", "node %" PRIu64 " may not read it", h->node);
 	}
+	if (a->miss == HISTORY_CLOCK_SET_BACK && !h->sim->wall_clocks.misled) {
+		sim_fail(h->sim, "history", "%" PRIu64 " is ambiguous, though the clock is right",
+			h->at_us);
+	}
 	/* The history has the bytes of each entry in the store, unless it drops that meanwhile. */
 	h->has_answer = !is_refused && !has_dropped && a->status != ST_TIMEOUT &&
 			a->status != ST_SHUTDOWN && a->status != ST_TOO_OLD &&

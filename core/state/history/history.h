@@ -69,6 +69,8 @@ const struct history *state_histories(const struct state *s);
 const struct history *state_history(const struct state *s, struct core_name path);
 /* All later changes get a later time. */
 uint64_t state_history_clock(const struct state *s);
+/* Was the cluster's clock set back from this moment or a later one, to before it? */
+bool state_history_passed_twice(const struct state *s, uint64_t at_us);
 /* Call `tell` for each piece in the store that an entry refers to. */
 void state_history_stored(
 	const struct state *s, void (*tell)(void *arg, const struct stored *what), void *arg);

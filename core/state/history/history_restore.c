@@ -26,7 +26,7 @@ bool history_restore(struct state *s, const Wire__SnapHistory *w)
 	}
 	history_new(s, &setting)->next_serial = w->next_serial;
 	s->histories->clock_us = w->clock_us;
-	return true;
+	return set_backs_restore(&s->histories->set_backs, w);
 }
 
 static bool has_bytes(const struct history_stat *stat)

@@ -5,6 +5,7 @@
  *   names.c     paths, the tree of names, and rings of entries
  *   record.c    turns a command on values into entries
  *   commands.c  sets, ends and erases a history, and advances the clock
+ *   set_backs.c remembers the times that the cluster's clock has passed twice
  *   pieces.c    keeps stored pieces for entries
  *   view.c      reads the past
  *   history_snapshot.c, history_restore.c, messages.c
@@ -33,11 +34,21 @@ struct history_note {
 	uint64_t version;            /* of the value before the command */
 };
 
+/* All releases must agree on it. Arbitrary: beyond it, the two oldest spans become one. */
+#define SET_BACKS_MAX 32u
+
+/* Spans of time, with both ends. They are in order, do not overlap, and end by the clock. */
+struct set_backs {
+	uint64_t from_us[SET_BACKS_MAX], until_us[SET_BACKS_MAX];
+	size_t n;
+};
+
 /* Exists only while there is a history. */
 struct histories {
 	struct history *all;       /* uthash; owned */
 	struct held_piece *pieces; /* uthash; owned */
 	uint64_t clock_us;
+	struct set_backs set_backs;
 
 	/* These are not part of the state. */
 	uint64_t due_ms;            /* no entry is too old before this steady time */
@@ -95,6 +106,15 @@ void history_after(struct state *s, const Wire__Command *cmd, enum status st);
 /* --- commands.c ----------------------------------------------------------------------------- */
 
 enum status history_apply(struct state *s, const Wire__Command *cmd, uint64_t *ret_erased);
+
+/* --- set_backs.c ---------------------------------------------------------------------------- */
+
+/* Note it if the command's time is far behind the clock. Call it before each command. */
+void set_backs_note(struct state *s);
+/* `w` borrows from `b`. */
+void set_backs_to_wire(struct set_backs *b, Wire__SnapHistory *w);
+/* false: the record is invalid. */
+bool set_backs_restore(struct set_backs *b, const Wire__SnapHistory *w);
 
 /* --- pieces.c ------------------------------------------------------------------------------- */
 

@@ -5,7 +5,7 @@
  * part, no "." and no "..". Moments are Unix microseconds. The rules of coordfs/core.h hold here.
  *
  * Each answer has all that was committed when the question came. An answer about a moment never
- * changes, unless the history has dropped that moment or has erased the bytes.
+ * changes, unless that moment is dropped or passed twice by the clock, or the bytes are erased.
  */
 #ifndef COORDFS_HISTORY_HISTORY_H
 #define COORDFS_HISTORY_HISTORY_H
@@ -115,7 +115,7 @@ enum history_miss {
 	HISTORY_NOT_KEPT,
 	HISTORY_TOO_EARLY,
 	HISTORY_FUTURE,
-	HISTORY_CLOCK_SET_BACK, /* so the changes since that moment have dates in the future */
+	HISTORY_CLOCK_SET_BACK, /* so it passes that moment twice */
 	HISTORY_ERASED,
 	HISTORY_BAD_LINK, /* a symbolic link leaves the kept directory, or links form a loop */
 	HISTORY_MISSES_

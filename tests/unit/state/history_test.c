@@ -302,11 +302,94 @@ static void a_moment_that_is_not_there_is_an_error(void **state)
 	assert_miss(ASK(f, LIST, "app", .at_us = since_us - 1), HISTORY_TOO_EARLY);
 	assert_miss(ASK(f, LIST, "app", .at_us = since_us + 1000000), HISTORY_FUTURE);
 	assert_miss(ASK(f, LIST, "other", .at_us = since_us), HISTORY_NOT_KEPT);
-	f->unix_ms += HOUR_MS / 2;
+}
+
+/* Write app/x, and return the time that `date -Is` prints then. */
+static uint64_t write_dated(struct state_fixture *f, const char *text)
+{
+	write_at(f, "app/x", text);
+	return f->unix_ms / 1000 * 1000000;
+}
+
+static void restart_at_once(struct state_fixture *f)
+{
+	struct slices slices = {0};
+
+	restart(f, &slices);
+	wire_buf_fini(&slices.bytes);
+}
+
+static void assert_ambiguous(struct state_fixture *f, uint64_t at_us)
+{
+	assert_miss(ASK(f, READ, "app/x", .at_us = at_us), HISTORY_CLOCK_SET_BACK);
+	assert_miss(ASK(f, LIST, "", .at_us = at_us), HISTORY_CLOCK_SET_BACK);
+}
+
+/* Checks V31. */
+static void a_time_that_the_clock_has_passed_twice_is_an_error_unless_it_is_listed(void **state)
+{
+	static const uint64_t steps_ms[] = {3500, 30500, HOUR_MS / 4};
+	struct state_fixture *f = *state;
+
+	(void)keep_app(f);
+	make_dir(f, "idle");
+	KEEP(f, "idle", .keep_ms = HOUR_MS);
+	for (size_t i = 0; i < ARRAY_SIZE(steps_ms); i++) {
+		uint64_t early_us, twice_us, listed_us;
+
+		f->unix_ms += 10000;
+		early_us = write_dated(f, "early") + 1000000;
+		f->unix_ms += 10000 + steps_ms[i];
+		(void)write_dated(f, "before the step");
+		f->unix_ms -= steps_ms[i];
+		twice_us = write_dated(f, "after the step");
+		listed_us = now(f);
+		for (unsigned round = 0; round < 2; round++) { /* in the second, it has caught up */
+			assert_ambiguous(f, twice_us);
+			assert_ambiguous(f, listed_us - 500000);
+			assert_was(f, "app/x", early_us, "early");
+			assert_was(f, "app/x", listed_us - 1, "before the step");
+			assert_was(f, "app/x", listed_us, "after the step");
+			assert_int_equal(ASK(f, LIST, "idle", .at_us = listed_us).status, ST_OK);
+			f->unix_ms += steps_ms[i] + 1;
+			seal(f);
+			assert_was(f, "app/x", f->unix_ms * 1000, "after the step");
+			restart_at_once(f);
+		}
+	}
+}
+
+static void a_small_correction_of_the_clock_refuses_nothing(void **state)
+{
+	struct state_fixture *f = *state;
+	uint64_t at_us;
+
+	(void)keep_app(f);
+	f->unix_ms += 10000;
 	seal(f);
-	f->unix_ms -= HOUR_MS / 2 - 1000;
-	write_at(f, "app/x", "two"); /* gets a date in half an hour */
-	assert_miss(ASK(f, READ, "app/x", .at_us = f->unix_ms * 1000), HISTORY_CLOCK_SET_BACK);
+	f->unix_ms -= 1900;
+	at_us = write_dated(f, "two");
+	assert_int_equal(ASK(f, READ, "app/x", .at_us = at_us).status, ST_OK);
+	assert_was(f, "app/x", now(f), "two");
+}
+
+static void no_number_of_set_backs_makes_a_time_unambiguous_again(void **state)
+{
+	struct state_fixture *f = *state;
+	uint64_t twice_us[100];
+
+	(void)keep_app(f);
+	for (size_t i = 0; i < ARRAY_SIZE(twice_us); i++) {
+		f->unix_ms += 20000;
+		seal(f);
+		f->unix_ms -= 5000;
+		twice_us[i] = write_dated(f, "two");
+	}
+	restart_at_once(f);
+	for (size_t i = 0; i < ARRAY_SIZE(twice_us); i++) {
+		assert_ambiguous(f, twice_us[i]);
+	}
+	assert_was(f, "app/x", twice_us[ARRAY_SIZE(twice_us) - 1] - 5000000, "two");
 }
 
 static void moments_are_parsed_as_they_are_printed(void **state)
@@ -547,6 +630,10 @@ int main(void)
 		cmocka_unit_test(each_moment_is_the_tree_of_that_time),
 		unit_test_with_state(a_late_write_does_not_change_a_moment_that_was_read),
 		unit_test_with_state(a_moment_that_is_not_there_is_an_error),
+		unit_test_with_state(
+			a_time_that_the_clock_has_passed_twice_is_an_error_unless_it_is_listed),
+		unit_test_with_state(a_small_correction_of_the_clock_refuses_nothing),
+		unit_test_with_state(no_number_of_set_backs_makes_a_time_unambiguous_again),
 		cmocka_unit_test(moments_are_parsed_as_they_are_printed),
 		unit_test_with_state(a_full_history_drops_only_its_own_oldest_entries),
 		unit_test_with_state(an_entry_stays_as_long_as_was_asked),

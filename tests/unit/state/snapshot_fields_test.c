@@ -100,6 +100,8 @@ static const struct field_rule rules[] = {
 		.is_left_out = true},
 	/* These need far more claims and removals than a history has. */
 	{"SnapLock.more SnapRemovals.known_from", .is_left_out = true},
+	/* These need a clock that is set back: see history_test.c. */
+	{"SnapHistory.set_back_from_us SnapHistory.set_back_until_us", .is_left_out = true},
 	/* Only frames have these. */
 	{"QueueWorker.id QueueWorker.age_ms QueueWorker.pause_ms EndedJob.fate",
 		.is_left_out = true},
