@@ -3,8 +3,10 @@
 #   CC=clang meson setup build-fuzz -Dfuzz=true && ninja -C build-fuzz
 #   mkdir found && build-fuzz/tests/fuzz/fuzz_wire_frame found tests/fuzz/corpus/wire_frame
 fuzz_targets = ['wire_frame', 'command', 'request_body', 'redis_text', 'client_token', 'channel', 'feed', 'backlog', 'quantity']
-fuzz_targets += ['response', 'crontab']
-fuzz_deps = core_deps + api_reader_deps + io_reader_deps
+fuzz_targets += ['response', 'crontab', 'history', 'restore_part']
+fuzz_deps = core_deps + api_reader_deps + io_reader_deps + dep_cmocka
+# These targets run a node, in the world of the unit tests.
+fuzz_worlds = {'restore_part': unit_worlds[1][1]}
 
 if get_option('fuzz')
   if cc.get_id() != 'clang'
@@ -17,14 +19,14 @@ if get_option('fuzz')
     c_args: fuzz_flags + ['-fsanitize=fuzzer-no-link', '-w'])
   foreach t : fuzz_targets
     executable('fuzz_' + t, t + '_fuzz.c', 'known.c',
-      include_directories: inc, link_with: lib_fuzzed, dependencies: fuzz_deps,
+      include_directories: inc, link_with: [fuzz_worlds.get(t, []), lib_fuzzed], dependencies: fuzz_deps,
       c_args: fuzz_flags + ['-fsanitize=fuzzer'],
       link_args: fuzz_flags + ['-fsanitize=fuzzer'])
   endforeach
 else
   foreach t : fuzz_targets
     exe = executable('fuzz_' + t, t + '_fuzz.c', 'known.c', 'replay.c',
-      include_directories: inc, link_with: [lib_invariants, lib_ctl, lib_api, lib_io, lib_core], dependencies: fuzz_deps)
+      include_directories: inc, link_with: [fuzz_worlds.get(t, []), lib_invariants, lib_ctl, lib_api, lib_io, lib_core], dependencies: fuzz_deps)
     test('fuzz_' + t, exe, suite: 'fuzz', timeout: 120,
       args: [meson.current_source_dir() / 'corpus' / t, '5000', '1'])
   endforeach
