@@ -6,6 +6,7 @@
  */
 #include "tests/sim/bandwidth.h"
 #include "tests/sim/jobs.h"
+#include "tests/sim/restorers.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/values.h"
 
@@ -563,6 +564,7 @@ void chaos_start(struct sim *s)
 	rules_start(s);
 	chunkfile_start(s);
 	lease_holders_start(s);
+	restorers_start(s);
 	addresses_start(s);
 	sim_at(s, s->profile.fault_every_us, 0, fault_strikes);
 }

@@ -6,6 +6,7 @@
  * clean stop) ends after it.
  */
 #include "tests/sim/jobs.h"
+#include "tests/sim/restorers.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/values.h"
 
@@ -413,6 +414,7 @@ void cluster_crash(struct sim_node *n, bool reboot)
 		owners_node_gone(s, n->id);
 	}
 	jobs_node_gone(s, n->id, mount_stays);
+	restorers_node_gone(s, n->id);
 	values_node_gone(s, n->id, mount_stays);
 	makers_node_gone(s, n->id, reboot);
 	ephemeral_node_gone(n, mount_stays);

@@ -18,6 +18,7 @@
 
 #include "core/node/repair.h"
 #include "tests/sim/historians.h"
+#include "tests/sim/restorers.h"
 
 #define STEP_US (50 * SIM_MS)
 #define QUIET_MS 1500 /* more than twice any election timeout */
@@ -169,7 +170,7 @@ static bool all_is_well(struct sim *s, char *why, size_t size)
 	       holds_match(s, why, size) && jobs_are_done(s, why, size) &&
 	       store_is_swept(s, why, size) && values_are_well(s, why, size) &&
 	       wall_clocks_are_well(s, why, size) && ephemeral_is_well(s, why, size) &&
-	       historians_are_well(s, why, size);
+	       historians_are_well(s, why, size) && restorers_are_well(s, why, size);
 }
 
 /* The number of entries that the node furthest behind still lacks. */

@@ -6,6 +6,7 @@
 #include <xxhash.h>
 
 #include "tests/sim/jobs.h"
+#include "tests/sim/restorers.h"
 
 /* --- the queues --------------------------------------------------------------------------- */
 
@@ -289,8 +290,10 @@ void jobs_look(struct sim_node *n)
 	}
 	j->looks++;
 	for (const struct queue *q = state_queues(st); q != NULL; q = q->next) {
-		look_at_queue(s, st, q);
-		jobs_check_finished(s, q);
+		if (!restorers_have(st, q)) {
+			look_at_queue(s, st, q);
+			jobs_check_finished(s, q);
+		}
 	}
 	for (unsigned i = j->oldest; i < j->n_jobs; i++) {
 		check_gone(s, st, &j->jobs[i]);

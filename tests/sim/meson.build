@@ -39,6 +39,7 @@ sim_sources = files(
   'reads.c',
   'refusals.c',
   'restarts.c',
+  'restorers.c',
   'rules.c',
   'scenario.c',
   'snapfile.c',

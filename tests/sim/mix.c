@@ -47,6 +47,7 @@ static const struct {
 	{WITH_BATCHES, "batches", 400, 0},
 	{WITH_NEW_TOKENS, "new-tokens", 300, 0},
 	{WITH_HISTORY, "history", 150, 0},
+	{WITH_RESTORES, "restores", 200, 0},
 };
 
 static const struct {
@@ -106,6 +107,9 @@ void mix_draw(struct sim_options *o)
 	}
 	if ((o->features & WITH_BACKLOG) == 0) {
 		o->features &= ~(unsigned)WITH_DAMAGE; /* it would only switch checks off */
+	}
+	if ((o->features & WITH_DAMAGE) != 0) {
+		o->features &= ~(unsigned)WITH_RESTORES; /* its check reads all jobs */
 	}
 }
 

@@ -883,7 +883,18 @@ enum sim_feature {
 	WITH_BATCHES = 1 << 20,    /* results, rates, and jobs that are put off (jobs_batches.c) */
 	WITH_NEW_TOKENS = 1 << 21, /* with WITH_RULES: an operator replaces tokens (rules.c) */
 	WITH_HISTORY = 1 << 22,    /* with WITH_VALUES: the past of values (historians.h) */
+	WITH_RESTORES = 1 << 23,   /* a protected queue is restored from a backup (restorers.h) */
 	WITH_END_,                 /* above the bit of each feature */
+};
+
+/* See restorers.h. */
+struct restorers {
+	struct rng rng;
+	uint64_t confirmed; /* a bit for each part */
+	struct {
+		struct core_restore *restore; /* borrowed; NULL: none is under way */
+		unsigned part;
+	} on[SIM_IDS_MAX + 1];
 };
 
 struct sim_options {
@@ -952,10 +963,11 @@ struct sim {
 	struct jobs *jobs;             /* owned; NULL: a run without queues (jobs.h) */
 	struct values *values;         /* owned; NULL: a run without cached values (values.h) */
 	struct historians *historians; /* owned; NULL: a run without histories */
-	struct sim_store *store;       /* owned; NULL: all bytes are in the log */
-	struct mounts *mounts;         /* owned; NULL: a run without client mounts */
-	struct watch *watch;           /* owned */
-	struct reads *reads;           /* owned; NULL: none yet */
+	struct restorers restorers;
+	struct sim_store *store; /* owned; NULL: all bytes are in the log */
+	struct mounts *mounts;   /* owned; NULL: a run without client mounts */
+	struct watch *watch;     /* owned */
+	struct reads *reads;     /* owned; NULL: none yet */
 	struct sim_lock {
 		char name[64];
 		/* For each byte, the largest token of an exclusive grant, and of any grant. */
