@@ -112,6 +112,27 @@ static void a_new_job_that_was_returned_is_found_again(void **state)
 	assert_has(w, 1, &first, "first", 1);
 }
 
+static void a_returned_job_is_still_new_whoever_had_it(void **state)
+{
+	static void (*const ways[])(struct world *, uint64_t, struct one *) = {
+		take, ask_in_a_pause};
+	struct world *w = *state;
+	struct one o;
+
+	push(w, 1, "job");
+	for (size_t way = 0; way < ARRAY_SIZE(ways); way++) {
+		for (uint64_t id = 1; id <= 3; id++) {
+			ways[way](w, id, &o);
+			give_back(w, id, &o);
+			a_while(w);
+			ask_in_a_pause(w, 1, &o);
+			assert_has(w, 1, &o, "job", 1);
+			ack(w, 1, &o);
+			push(w, 1, "job");
+		}
+	}
+}
+
 static void a_job_with_few_attempts_waits_for_the_pause(void **state)
 {
 	struct world *w = *state;
@@ -317,6 +338,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		jobs_test(a_new_job_passes_the_retries_which_keep_their_order),
 		jobs_test(a_new_job_that_was_returned_is_found_again),
+		jobs_test(a_returned_job_is_still_new_whoever_had_it),
 		jobs_test(a_job_with_few_attempts_waits_for_the_pause),
 		jobs_test(a_machine_that_gets_jobs_done_keeps_the_backlog),
 		jobs_test(a_success_explains_only_a_few_failures),
