@@ -4,6 +4,7 @@
 #include "tests/unit/node/node_fixture.h"
 
 #include "common/format.h"
+#include "core/reports/tolerance/readiness.h"
 #include "include/coordfs/problem.h"
 
 #define TOLD_MS 5000u /* a fault of a link has lasted, and was sent */
@@ -89,6 +90,23 @@ static void a_full_disk_costs_one_server_and_stops_a_rollout_only_if_none_is_lef
 	}
 }
 
+/* No time passes, so the node derives none of its problems anew. */
+/* Checks C16. */
+static void only_a_problem_that_stops_the_log_costs_a_server(void **state)
+{
+	struct world *w = start(3);
+
+	for (enum core_problem what = 0; what < PROBLEM_UNKNOWN; what++) {
+		const bool stops_log = what == PROBLEM_DISK_FULL || what == PROBLEM_STALLED ||
+				       what == PROBLEM_DIR_REMOVED;
+
+		core_problem_set(core_at(w, 2), what, NULL);
+		assert_int_equal(readiness_tolerance(node_at(w, 2)), stops_log ? 0 : 1);
+		core_problem_clear(core_at(w, 2), what);
+	}
+	world_free(w);
+}
+
 static void a_dead_voter_costs_one_server_and_stops_a_rollout(void **state)
 {
 	struct world *w = start(5);
@@ -171,6 +189,7 @@ int main(void)
 		cmocka_unit_test(only_a_cluster_of_two_is_never_ready),
 		cmocka_unit_test(
 			a_full_disk_costs_one_server_and_stops_a_rollout_only_if_none_is_left),
+		cmocka_unit_test(only_a_problem_that_stops_the_log_costs_a_server),
 		cmocka_unit_test(a_dead_voter_costs_one_server_and_stops_a_rollout),
 		cmocka_unit_test(two_of_three_that_meet_through_the_third_cannot_spare_it),
 		cmocka_unit_test(the_reports_of_several_members_about_one_add_up),
