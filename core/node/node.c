@@ -88,7 +88,7 @@ static void on_apply(void *ctx, const struct raft_entry *e)
 	case RAFT_CONFIG:
 		state_skip(n->state, e->index);
 		members_applied(n, e->index, e->term);
-		news_members(n, e->index);
+		news_members(n, e->index, n->own->member_seen);
 		members_self(n, e->index);
 		break;
 	case RAFT_NOOP:
@@ -198,7 +198,7 @@ void node_replace_state(struct node *n, struct state *fresh)
 	feed_restored(n);
 	view_changed(n);
 	begin_ages(n);
-	news_restored(n);
+	news_restored(n, n->o.client || n->own->member_seen);
 	comparison_restored(n);
 	if (!n->o.client) {
 		leader_role_changed(n);

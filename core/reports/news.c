@@ -451,11 +451,11 @@ static void know_members(struct node *n, const struct raft_config *now)
 	(void)raft_config_copy(now, &n->news->members); /* cannot fail: raft has checked it */
 }
 
-void news_members(struct node *n, uint64_t index)
+void news_members(struct node *n, uint64_t index, bool has_joined)
 {
 	const struct raft_config *now = raft_config_at(n->raft, index);
 
-	if (index > n->news->known_index) {
+	if (has_joined && index > n->news->known_index) {
 		const struct core_author by = acts_author_of_config(n, index);
 
 		tell_changes(n, &n->news->members, now, &by);
@@ -553,13 +553,15 @@ void news_handover(struct node *n)
 }
 
 /* Events before the snapshot are not reported, but for changes of the members. */
-void news_restored(struct node *n)
+void news_restored(struct node *n, bool has_joined)
 {
 	struct json *j = events_begin(&n->news->events, n->unix_ms, "node.restored");
 
 	json_u64(j, "index", state_index(n->state));
 	events_end(&n->news->events);
-	tell_changes(n, &n->news->members, node_members(n), NULL);
+	if (has_joined) {
+		tell_changes(n, &n->news->members, node_members(n), NULL);
+	}
 	know_members(n, node_members(n));
 }
 

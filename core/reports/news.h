@@ -49,12 +49,13 @@ void news_local(struct node *n, enum event_kind kind, const struct lock *l, cons
 void news_session(struct node *n, const struct session *s, enum session_event what);
 void news_session_lost(struct node *n, uint64_t session, const char *why);
 void news_leader(struct node *n);
-/* The configuration at `index` is committed. */
-void news_members(struct node *n, uint64_t index);
+/* The configuration at `index` is committed. A node that joins begins with today's members, and
+ * then reads older configurations, so no change is reported until it `has_joined`. */
+void news_members(struct node *n, uint64_t index, bool has_joined);
 /* A client has heard of the members from its server. */
 void news_client_members(struct node *n, bool first);
 void news_low_space(struct node *n);
-void news_restored(struct node *n);
+void news_restored(struct node *n, bool has_joined);
 void news_queue(struct node *n, const struct queue_event *e);
 /* The log has another value under this name, or is about to have none. */
 void news_value(struct node *n, const struct value *name, bool gone);

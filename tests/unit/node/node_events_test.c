@@ -247,6 +247,26 @@ static void members_are_told(void **state)
 	core_events_close(r.events);
 }
 
+/* The node begins with today's members, and then reads a log that begins with fewer. */
+static void a_node_that_joins_tells_no_changes_from_before_its_addition(void **state)
+{
+	struct world *w = *state;
+	struct reader r;
+
+	node_change_member(node_at(w, 1), RAFT_ADD_LEARNER, 0, "127.0.0.1:9", ignore_change, NULL);
+	pass(w, 1000);
+	node_change_member(node_at(w, 1), RAFT_ADD_LEARNER, 0, "node5:7100", ignore_change, NULL);
+	pass(w, 1000);
+	join(w, 5);
+	read_along(w, 5, &r);
+	pass(w, 2000);
+	(void)news(&r);
+	assert_not_told(&r, "member.removed");
+	assert_not_told(&r, "member.added");
+	assert_told(&r, "member.promoted", "\"node\":5");
+	core_events_close(r.events);
+}
+
 /* The node applies these changes again from its log, but they happened before the restart. */
 static void a_restarted_node_does_not_tell_old_members_as_new(void **state)
 {
@@ -324,6 +344,7 @@ int main(void)
 		T(a_queue_that_goes_to_another_node_is_told),
 		T(a_new_leader_is_told),
 		T(members_are_told),
+		T(a_node_that_joins_tells_no_changes_from_before_its_addition),
 		T(a_restarted_node_does_not_tell_old_members_as_new),
 		T(a_full_disk_is_told_once),
 	};
