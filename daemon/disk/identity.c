@@ -269,10 +269,10 @@ int identity_load(const char *dir, struct identity *ret_identity, char *err, siz
 	if (i.condemned) {
 		identity_fini(&i);
 		return fail_with(-EUCLEAN, err, err_size,
-			"%s was an older copy, or lost what was synced, and the node has promised "
-			"what is not in it. Remove the node from the cluster, unless the original "
-			"still runs; empty the directory, "
-			"and let it join as a new one",
+			"%s is an older copy, was left behind by a move, or has lost what was "
+			"synced. If 'coordctl members' on another server shows the node as live, "
+			"keep that member; otherwise remove it. To use this machine again, empty "
+			"the directory, and let it join as a new one",
 			dir);
 	}
 	*ret_identity = i;
