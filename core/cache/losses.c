@@ -217,7 +217,10 @@ void losses_log(struct node *n, uint64_t file, const char *why)
 	char key[TRACE_NAME_BYTES(RIGHTS_PREFIX_MAX)];
 	struct access path = {0};
 
-	core_problem_occurred(core_of_node(n), PROBLEM_WRITES_LOST, NULL);
+	/* coordctl handles the loss of a record itself: a user has nothing to write anew. */
+	if (v == NULL || v->dir == NULL || !value_has_records(v->dir)) {
+		core_problem_occurred(core_of_node(n), PROBLEM_WRITES_LOST, NULL);
+	}
 	if (!audit_spend(budget, n->now_ms)) {
 		return;
 	}

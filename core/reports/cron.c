@@ -74,11 +74,26 @@ static bool has_suffix(const struct value *v, const char *suffix)
 	       memcmp((const char *)name.bytes + name.len - len, suffix, len) == 0;
 }
 
+static bool is_outdated(const struct value *dir, struct core_name machine, size_t max)
+{
+	const size_t len = machine.len + strlen("-0123abcd" CRON_MARK_OUTDATED);
+	const struct value *v = dir->rare->children;
+
+	for (size_t i = 0; i < max && v != NULL; i++, v = v->dir_next) {
+		if (value_name(v).len == len && has_suffix(v, CRON_MARK_OUTDATED) &&
+			memcmp(value_name(v).bytes, machine.bytes, machine.len) == 0) {
+			return true;
+		}
+	}
+	return false;
+}
+
 struct core_name cron_current_machine(const struct value *mark, size_t max)
 {
 	const struct value *v =
 		has_suffix(mark, CRON_MARK_OUTDATED) ? mark->dir->rare->children : NULL;
 	const struct value *last = NULL;
+	struct core_name machine;
 
 	for (size_t i = 0; i < max && v != NULL; i++, v = v->dir_next) {
 		if (has_suffix(v, CRON_CURRENT_ON) &&
@@ -89,8 +104,10 @@ struct core_name cron_current_machine(const struct value *mark, size_t max)
 	if (last == NULL) {
 		return (struct core_name){"", 0};
 	}
-	return (struct core_name){
-		value_name(last).bytes, value_name(last).len - strlen(CRON_CURRENT_ON)};
+	machine = value_name(last);
+	machine.len -= strlen(CRON_CURRENT_ON);
+	/* An outdated machine of 0.7.0 names no current one, so this may be an old name. */
+	return is_outdated(mark->dir, machine, max) ? (struct core_name){"", 0} : machine;
 }
 
 const struct cron_mark *cron_mark_of(const struct value *v)

@@ -120,7 +120,8 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"find their keys under cache.write_lost in the log of that machine, and write them "
 		"anew",
 		.cause = "within `--worry-after`, a machine has lost a write that was not synced "
-			 "yet, as when it was cut off or coordd was killed"},
+			 "yet, as when it was cut off or coordd was killed. The records of cron "
+			 "and of `--once-per` do not count"},
 	[PROBLEM_SNAPSHOT_REFUSED] = {"snapshot_refused", "damage", "node", PROBLEM_WARNING,
 		SEEN_BY_MACHINE, "CoordfsSnapshotRefused", "5m", "a snapshot has arrived damaged",
 		"wait, as coordd asks for it again. If the problem stays, check the disks of both "

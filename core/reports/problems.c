@@ -775,6 +775,9 @@ static bool holds_its_lock(const struct node *n, const struct value *record)
 	return l != NULL && (l->holders != NULL || l->delegate != NULL);
 }
 
+/* The record of a cron job is also written during a run, so its age is not that of the run. */
+#define LOOKED_AFTER "a machine has last looked after it"
+
 /* NULL: the job is well. A run records its result before it releases its lock. */
 static const char *trouble_of_job(const struct node *n, const struct value *record, bool of_cron)
 {
@@ -785,15 +788,18 @@ static const char *trouble_of_job(const struct node *n, const struct value *reco
 		return "its last run failed";
 	}
 	if (run.result != CORE_RUN_RUNNING && of_cron) {
-		return overdue ? "it has missed its time: a machine has last looked after it"
-			       : NULL;
+		return overdue ? "it has missed its time: " LOOKED_AFTER : NULL;
 	}
 	if (run.result != CORE_RUN_RUNNING) {
 		return overdue ? "a whole period has passed without a run: the last one ended"
 			       : NULL;
 	}
 	if (!holds_its_lock(n, record)) {
-		return "its last run was lost, as when its machine dies: it began";
+		return of_cron ? "its last run was lost, as when its machine dies: " LOOKED_AFTER
+			       : "its last run was lost, as when its machine dies: it began";
+	}
+	if (overdue && of_cron) {
+		return "a successful run is overdue, and one is under way: " LOOKED_AFTER;
 	}
 	return overdue ? "a successful run is overdue: the present one began" : NULL;
 }

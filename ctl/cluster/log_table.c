@@ -86,7 +86,8 @@ const struct log_row log_rows[] = {
 		"write. With why=creation-undone, the value was new and is gone, so key= is empty. "
 		"left_out= counts earlier losses that have no line",
 		"write the value anew: until then, its fsync and mv fail on this machine. Let "
-		"programs call fsync for writes that must last",
+		"programs call fsync for writes that must last. Do nothing for the records of cron "
+		"and of `--once-per`",
 		.see = "reference/contract.md#values"},
 	{"client.cut_off", "warning",
 		"this server has closed the connection of a client, which reads too slowly, speaks "

@@ -148,6 +148,54 @@ static void many_jobs_are_counted_and_the_first_ones_listed(void **state)
 	assert_int_equal(count(w, 2, CORE_REPORT_METRICS, "periodic_job"), 100);
 }
 
+static void a_lost_write_of_a_record_is_no_problem(void **state)
+{
+	struct world *w = *state;
+	const uint64_t files[] = {new_job(w), make(w, CORE_CACHE_ROOT, "limit", 0644)};
+
+	for (size_t i = 0; i < ARRAY_SIZE(files); i++) {
+		put_synced(w, files[i], "old");
+		isolate(w, 1);
+		put(w, 1, files[i], "lost");
+		pass(w, 3 * TTL_MS);
+		heal(w);
+		pass(w, 3000);
+		assert_true(core_cache_report_loss(core_at(w, 1), files[i]));
+		assert_int_equal(count(w, 1, CORE_REPORT_PROBLEMS, "\"writes_lost\""), i);
+	}
+}
+
+/* A missed time and a notification are recorded during the run. */
+static void the_record_of_a_cron_job_does_not_say_when_its_run_began(void **state)
+{
+	struct world *w = *state;
+	const uint64_t dir = make(w, CORE_CACHE_ROOT, "once-per-cron.shop", 0755);
+	struct ask ask;
+
+	record(w, make(w, dir, "dump", 0644), "running", 0);
+	assert_int_equal(count(w, 2, CORE_REPORT_PROBLEMS, "its last run was lost"), 1);
+	assert_int_equal(count(w, 2, CORE_REPORT_PROBLEMS, "began"), 0);
+	lock(w, 1, "cron.shop.dump", 1, EX, &ask);
+	a_while(w);
+	assert_int_equal(count(w, 2, CORE_REPORT_PROBLEMS, "a successful run is overdue"), 1);
+	assert_int_equal(count(w, 2, CORE_REPORT_PROBLEMS, "began"), 0);
+}
+
+static void an_outdated_machine_is_not_named_as_current(void **state)
+{
+	static const char mark[] =
+		"\n{\"period\":0,\"token\":\"\",\"result\":\"done\",\"differs\":\"\"}\n";
+	struct world *w = *state;
+	const uint64_t dir = make(w, CORE_CACHE_ROOT, "once-per-cron.shop", 0755);
+
+	put_synced(w, make(w, dir, "n2@current", 0600), "\n");
+	put_synced(w, make(w, dir, "n2-b-0123abcd@outdated", 0600), mark);
+	assert_int_equal(count(w, 2, CORE_REPORT_PROBLEMS, "that is the copy on"), 1);
+	put_synced(w, make(w, dir, "n2-0123abcd@outdated", 0600), mark);
+	assert_int_equal(count(w, 2, CORE_REPORT_PROBLEMS, "the copies differ"), 2);
+	assert_int_equal(count(w, 2, CORE_REPORT_PROBLEMS, "that is the copy on"), 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -157,6 +205,9 @@ int main(void)
 		cache_test(only_a_record_in_its_directory_counts),
 		cache_test(jobs_in_private_directories_are_one_problem_without_a_name),
 		cache_test(many_jobs_are_counted_and_the_first_ones_listed),
+		cache_test(a_lost_write_of_a_record_is_no_problem),
+		cache_test(the_record_of_a_cron_job_does_not_say_when_its_run_began),
+		cache_test(an_outdated_machine_is_not_named_as_current),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
