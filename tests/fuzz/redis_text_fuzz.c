@@ -119,11 +119,13 @@ static void check_stream(const uint8_t *data, size_t size)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	char *text = xmalloc(size + 1);
+	char addr[RAFT_ADDR_MAX];
 
 	memcpy(text, data, size);
 	text[size] = '\0';
 	check_redirection(text);
 	check_addr(text);
+	ASSERT(!redis_sync_parse(text, addr) || identity_addr_valid(addr));
 	check_url(text);
 	check_key(text, size);
 	if (strlen(text) == size && !announces_much(text)) {

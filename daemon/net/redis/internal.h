@@ -101,7 +101,8 @@ bool redis_is_alone_for(const struct redis *r, const struct redis_link *l, uint6
 void redis_replica_links_renew(struct redis *r);
 void redis_replica_links_tick(struct redis *r);
 void redis_replica_links_check(struct redis *r);
-/* The master has no slots any more: one of its replicas that are behind may have taken over. */
+/* The master has no slots any more: one of its replicas may have taken over, and the others should
+ * follow that one. */
 void redis_replica_links_adopt(struct redis *r, struct redis_link *former_master);
 void redis_replica_links_close(struct redis *r);
 /* The link to the address of the replica, if it is up; otherwise NULL. */

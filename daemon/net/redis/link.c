@@ -430,6 +430,23 @@ static void on_no_failover(void *arg, const redisReply *reply)
 	}
 }
 
+static void take_syncs(struct redis_link *l, const redisReply *info)
+{
+	char addr[RAFT_ADDR_MAX];
+
+	for (unsigned i = 0;; i++) {
+		const char *value = redis_info_field(info, FORMAT(32, "slave%u", i));
+
+		if (value[0] == '\0') {
+			return;
+		}
+		if (redis_sync_parse(value, addr)) {
+			redis_replicas_note_sync(
+				&l->replicas, addr, l->run_id, &l->stream, uv_now(l->loop));
+		}
+	}
+}
+
 static void on_replication(void *arg, const redisReply *reply)
 {
 	struct redis_link *l = arg;
@@ -450,6 +467,7 @@ static void on_replication(void *arg, const redisReply *reply)
 	/* Redis names the first byte that the replica has not got. */
 	l->promoted_at.offset =
 		strtoull(redis_info_field(reply, "second_repl_offset"), NULL, 10) - 1;
+	take_syncs(l, reply);
 }
 
 void redis_link_set_alone(struct redis_link *l)
@@ -487,7 +505,7 @@ static void take_replicas(struct redis_link *l, const redisReply *role)
 {
 	const bool died = redis_replicas_update(&l->replicas, role, l->run_id, uv_now(l->loop));
 
-	l->paired = l->paired || l->replicas.all != NULL;
+	l->paired = l->paired || l->replicas.needed > 0;
 	if (!l->replicas.follow) {
 		redis_link_set_alone(l);
 	}

@@ -12,7 +12,7 @@
 #include "daemon/disk/identity.h"
 #include "daemon/net/redis/internal.h"
 
-/* A replica that has lacked puts is watched for so long after its master has lost its slots.
+/* After its master has lost its slots, a replica is watched for so long without a new master.
  * Arbitrary: the node connects to the new master within seconds. */
 #define ORPHAN_MS 60000
 
@@ -185,19 +185,24 @@ static void ask_replicas_of(struct redis *r, struct redis_link *master, struct r
 
 /* --- a failover in a Redis Cluster ---------------------------------------------------------- */
 
+/* A replica that has never answered could be the new master under another address. */
 void redis_replica_links_adopt(struct redis *r, struct redis_link *former_master)
 {
 	struct redis_replica *replica;
 
 	LL_FOREACH (former_master->replicas.all, replica) {
-		if (replica->behind && !is_misleading(former_master, replica->addr)) {
+		if ((replica->behind || (replica->has_answered && !replica->adopted)) &&
+			!is_misleading(former_master, replica->addr)) {
 			struct redis_replica *orphan =
 				redis_replicas_add(&r->orphans, replica->addr);
 
-			orphan->behind = true;
-			orphan->missed = replica->missed;
+			orphan->behind = replica->behind;
+			orphan->has_answered = replica->has_answered;
+			orphan->missed =
+				replica->behind ? replica->missed : former_master->replicas.acked;
 			orphan->seen_ms = uv_now(r->loop);
 			replica->behind = false;
+			replica->adopted = true;
 			former_master->replicas.recorded = false;
 		}
 	}
@@ -219,6 +224,29 @@ static struct redis_link *master_at(
 	return NULL;
 }
 
+/* Give the orphan to the master that has taken over from its own. false: none is known yet. */
+static bool hand_on(struct redis *r, const struct redis_replica *orphan)
+{
+	struct redis_link *master = r->map.links;
+	struct redis_replica *replica;
+
+	while (master != NULL &&
+		!(redis_stream_is(&master->promoted_at.stream, &orphan->missed.stream) &&
+			redis_map_uses(r, master))) {
+		master = master->next;
+	}
+	if (master == NULL) {
+		return false;
+	}
+	replica = redis_replicas_expect(
+		&master->replicas, orphan->addr, &orphan->missed, uv_now(r->loop));
+	if (replica != NULL) {
+		replica->behind = orphan->behind;
+		replica->has_answered = orphan->has_answered;
+	}
+	return true;
+}
+
 static void ask_orphans(struct redis *r, struct redis_link **unused)
 {
 	struct redis_replica *orphan, *next;
@@ -230,7 +258,8 @@ static void ask_orphans(struct redis *r, struct redis_link **unused)
 		if (master != NULL) {
 			redis_streams_judge(master, orphan);
 		}
-		if (master != NULL || uv_now(r->loop) >= orphan->seen_ms + ORPHAN_MS) {
+		if (master != NULL || hand_on(r, orphan) ||
+			uv_now(r->loop) >= orphan->seen_ms + ORPHAN_MS) {
 			redis_replicas_remove(&r->orphans, orphan);
 		}
 	}

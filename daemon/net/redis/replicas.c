@@ -34,6 +34,48 @@ void redis_replicas_remove(struct redis_replicas *set, struct redis_replica *rep
 	set->recorded = false;
 }
 
+static struct redis_replica *find(const struct redis_replicas *set, const char *addr)
+{
+	struct redis_replica *r = set->all;
+
+	while (r != NULL && strcmp(r->addr, addr) != 0) {
+		r = r->next;
+	}
+	return r;
+}
+
+struct redis_replica *redis_replicas_expect(struct redis_replicas *set, const char *addr,
+	const struct redis_position *missed, uint64_t now_ms)
+{
+	struct redis_replica *r;
+
+	if (find(set, addr) != NULL) {
+		return NULL;
+	}
+	r = redis_replicas_add(set, addr);
+	r->dead = r->joins = true;
+	r->missed = *missed;
+	r->seen_ms = r->lacks_ms = now_ms;
+	return r;
+}
+
+/* A dead replica that needs a full sync may have lost its data, even if it has missed no put. */
+void redis_replicas_note_sync(struct redis_replicas *set, const char *addr, const char *run_id,
+	const struct redis_stream_id *stream, uint64_t now_ms)
+{
+	const struct redis_position here = {*stream, set->master_offset};
+	struct redis_replica *r = find(set, addr);
+
+	if (r == NULL) {
+		r = redis_replicas_expect(set, addr, &here, now_ms);
+		(void)snprintf(r->listed_by, sizeof r->listed_by, "%s", run_id);
+	} else if (r->dead && !r->behind && r->lacks_ms == 0) {
+		r->missed = here;
+		r->lacks_ms = now_ms;
+	}
+	r->seen_ms = now_ms;
+}
+
 /* Among replicas with one address, prefer one with this offset, and then one that lives. */
 static struct redis_replica *find_unlisted(
 	const struct redis_replicas *set, const char *addr, uint64_t offset)
@@ -81,6 +123,15 @@ static void check_behind(struct redis_replicas *set, struct redis_replica *r, ui
 	}
 }
 
+static void check_unlisted(struct redis_replicas *set, struct redis_replica *r, uint64_t now_ms)
+{
+	if (r->dead && !r->listed && !r->behind && r->lacks_ms != 0 &&
+		now_ms >= r->lacks_ms + REPLICA_DEAD_MS) {
+		r->behind = true;
+		set->recorded = false;
+	}
+}
+
 static void take_listed(
 	struct redis_replicas *set, const redisReply *entry, const char *run_id, uint64_t now_ms)
 {
@@ -89,7 +140,7 @@ static void take_listed(
 	struct redis_replica *r = find_unlisted(set, addr, offset);
 
 	r = r != NULL ? r : redis_replicas_add(set, addr);
-	if (offset != r->offset || offset >= set->master_offset) {
+	if (r->joins || offset != r->offset || offset >= set->master_offset) {
 		set->recorded = set->recorded && !r->dead;
 		r->dead = false;
 		r->stuck_ms = 0;
@@ -98,6 +149,7 @@ static void take_listed(
 	}
 	r->offset = offset;
 	r->listed = true;
+	r->joins = r->adopted = false;
 	r->seen_ms = now_ms;
 	check_behind(set, r, now_ms);
 	if (strcmp(r->listed_by, run_id) != 0) {
@@ -148,6 +200,7 @@ static bool find_dead(struct redis_replicas *set, uint64_t now_ms)
 			r->dead = found = true;
 			set->recorded = false;
 		}
+		check_unlisted(set, r, now_ms);
 		if (is_forgotten(set, r, now_ms)) {
 			redis_replicas_remove(set, r);
 		}
@@ -200,7 +253,9 @@ void redis_replicas_note_put(struct redis_replicas *set, const struct redis_posi
 
 	set->acked = *before;
 	LL_FOREACH (set->all, r) {
-		set_behind(set, r, r->dead);
+		if (r->behind || !r->joins) {
+			set_behind(set, r, r->dead);
+		}
 	}
 }
 

@@ -13,6 +13,8 @@
  *
  * Puts do not wait for a dead replica, so it falls behind, and can still be promoted. It is
  * remembered until nothing has been seen of it for REPLICA_FORGET_MS.
+ *
+ * ROLE lists a replica only after its full sync. One that is known earlier begins as dead.
  */
 #ifndef COORDFS_DAEMON_NET_REDIS_REPLICAS_H
 #define COORDFS_DAEMON_NET_REDIS_REPLICAS_H
@@ -42,6 +44,8 @@ struct redis_replica {
 	bool listed;                        /* by the master's last answer to ROLE */
 	char listed_by[REDIS_RUN_ID_BYTES]; /* the last master that has listed it */
 	bool dead;
+	bool joins;         /* it is dead only because this master has not listed it yet */
+	bool adopted;       /* its master has lost its slots, and it was handed on */
 	uint64_t stuck_ms;  /* since when it is behind and at this offset; 0: it is not */
 	uint64_t failed_ms; /* the beginning of REPLICA_DEAD_MS; 0: they do not pass */
 	uint64_t seen_ms;   /* when it was last listed, or was looking for its master */
@@ -80,6 +84,13 @@ void redis_replicas_remove(struct redis_replicas *set, struct redis_replica *rep
 /* Take a master's answer to ROLE, which has three elements. true: a replica is dead from now on. */
 bool redis_replicas_update(
 	struct redis_replicas *set, const redisReply *role, const char *run_id, uint64_t now_ms);
+/* Add a replica that is meant to follow the master, and may lack all that comes after `missed`.
+ * Unless ROLE lists it within REPLICA_DEAD_MS, it is behind. NULL: the address is known already. */
+struct redis_replica *redis_replicas_expect(struct redis_replicas *set, const char *addr,
+	const struct redis_position *missed, uint64_t now_ms);
+/* The master, which writes `stream`, has begun a full sync of the replica, or is about to. */
+void redis_replicas_note_sync(struct redis_replicas *set, const char *addr, const char *run_id,
+	const struct redis_stream_id *stream, uint64_t now_ms);
 /* A put that comes after `before` is acknowledged: all replicas have it, except the dead ones. */
 void redis_replicas_note_put(struct redis_replicas *set, const struct redis_position *before);
 /* A put has waited long for the replicas to reach `offset`. */

@@ -4,7 +4,7 @@
  * Redis names the stream of a master's writes by a replication id. A promoted replica tells which
  * stream it has followed, and up to which offset. If a put came after that offset, it is lost.
  * This serves only the status. A replica that has restarted may have forgotten its stream. It
- * counts as stale if it was behind when its master last told of it.
+ * counts as stale if it was behind, or still in its first sync, when its master last told of it.
  */
 #include "daemon/net/redis/internal.h"
 
@@ -36,7 +36,7 @@ void redis_streams_judge(struct redis_link *master, const struct redis_replica *
 		redis_stream_is(&master->promoted_at.stream, &replica->missed.stream) &&
 		master->promoted_at.offset > replica->missed.offset;
 
-	master->stale = master->stale || (replica->behind && !has_caught_up);
+	master->stale = master->stale || ((replica->behind || replica->joins) && !has_caught_up);
 }
 
 void redis_streams_tick(struct redis *r)

@@ -193,6 +193,19 @@ uint64_t redis_replica_parse(const redisReply *reply, char ret_addr[RAFT_ADDR_MA
 		       : 0;
 }
 
+bool redis_sync_parse(const char *value, char ret_addr[RAFT_ADDR_MAX])
+{
+	char host[256], port[6], state[16];
+	char text[sizeof host + sizeof port];
+
+	if (sscanf(value, "ip=%255[^,\n],port=%5[0-9],state=%15[a-z_]", host, port, state) != 3 ||
+		strcmp(port, "0") == 0 || strcmp(state, "online") == 0) {
+		return false;
+	}
+	(void)snprintf(text, sizeof text, "%s:%s", host, port);
+	return take_addr(text, ret_addr) && identity_addr_valid(ret_addr);
+}
+
 void redis_make_visible(char *text)
 {
 	for (char *c = text; *c != '\0'; c++) {

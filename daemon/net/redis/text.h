@@ -60,6 +60,10 @@ bool redis_master_parse(const redisReply *reply, char ret_addr[RAFT_ADDR_MAX]);
  * becomes "?". */
 uint64_t redis_replica_parse(const redisReply *reply, char ret_addr[RAFT_ADDR_MAX]);
 
+/* Parse the value of a field slaveN of INFO replication. true: that replica waits for a full sync
+ * or gets one. A client that only fetches a dump has the port 0, and is no replica. */
+bool redis_sync_parse(const char *value, char ret_addr[RAFT_ADDR_MAX]);
+
 /* Keep only visible ASCII without double quotes, for reports and the log. */
 void redis_make_visible(char *text);
 

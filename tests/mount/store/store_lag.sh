@@ -160,8 +160,26 @@ the_same_holds_in_a_redis_cluster() {
 	goes 1 store_replica_behind
 	ctl restart
 	wait_until 20 server_is 3 '.reachable and .behind'
+	redis 2 cluster failover
+	wait_until 20 server_is 3 ".behind and .master == \"127.0.0.2:$base\""
+	wait_until 20 server_is 1 '.state == "follows" and (.behind | not)'
+	does_not_report 1 store_missing
 	redis 3 cluster failover takeover
 	appears 1 store_missing "store: on node 1, .*: 127.0.0.3:$base has become the master without the last writes"
+}
+
+# ROLE does not list such a replica, and Sentinels promote it all the same.
+a_replica_in_its_first_sync_is_named_and_so_is_its_promotion() {
+	begin_anew
+	serve 1 "bind 127.0.0.1 127.0.0.9" "repl-diskless-sync-delay 3600"
+	node_up "redis://127.0.0.9:$base"
+	add_replica 2
+	wait_until 20 server_is 2 '.reachable and .may_take_over and (.awaited | not)'
+	wait_until 20 stores_a_job
+	drop redis1
+	redis 2 replicaof no one
+	redis 2 config set bind "127.0.0.2 127.0.0.9"
+	appears 1 store_missing "store: on node 1, .*: 127.0.0.9:$base has become the master without the last writes"
 }
 
 the_settings_of_replicas_are_checked() {
@@ -201,4 +219,5 @@ run_cases \
 	the_same_holds_on_a_client \
 	a_replica_that_is_behind_is_named_and_so_is_its_promotion \
 	the_same_holds_in_a_redis_cluster \
+	a_replica_in_its_first_sync_is_named_and_so_is_its_promotion \
 	the_settings_of_replicas_are_checked

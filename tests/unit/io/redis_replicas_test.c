@@ -137,6 +137,49 @@ static void a_new_replica_has_time_to_catch_up(void **state)
 	assert_true(set.all->next->behind);
 }
 
+static void sync_at(struct redis_replicas *set, uint64_t second)
+{
+	redis_replicas_note_sync(set, "b:1", "", &(struct redis_stream_id){"s"}, second * 1000);
+	list_at(set, second, "a9");
+}
+
+static void a_long_first_sync_is_behind_and_holds_up_no_put(void **state)
+{
+	CLEANUP(redis_replicas_fini) struct redis_replicas set = {0};
+
+	list_at(&set, 1, "a9");
+	sync_at(&set, 2);
+	redis_replicas_note_put(&set, &(struct redis_position){.offset = 5});
+	sync_at(&set, 16);
+	assert_false(set.all->next->behind);
+	sync_at(&set, 17);
+	assert_true(set.all->next->behind);
+	assert_true(set.follow);
+	assert_int_equal(set.needed, 1);
+	list_at(&set, 18, "a9b0");
+	assert_true(set.all->next->behind);
+	assert_int_equal(set.needed, 2);
+	list_at(&set, 19, "a9b9");
+	assert_false(set.all->next->behind);
+	assert_null(set.all->next->next);
+}
+
+/* It may have returned without its data. */
+static void a_dead_replica_in_a_long_sync_is_behind_without_any_put(void **state)
+{
+	CLEANUP(redis_replicas_fini) struct redis_replicas set = {0};
+
+	list_at(&set, 1, "a9b9");
+	list_at(&set, 2, "a9");
+	list_at(&set, 17, "a9");
+	sync_at(&set, 50);
+	assert_false(set.all->next->behind);
+	sync_at(&set, 65);
+	assert_true(set.all->next->behind);
+	list_at(&set, 66, "a9b9");
+	assert_false(set.all->next->behind);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -144,6 +187,8 @@ int main(void)
 		cmocka_unit_test(a_replica_is_behind_until_it_has_the_last_put),
 		cmocka_unit_test(a_replica_that_stays_away_is_forgotten),
 		cmocka_unit_test(a_new_replica_has_time_to_catch_up),
+		cmocka_unit_test(a_long_first_sync_is_behind_and_holds_up_no_put),
+		cmocka_unit_test(a_dead_replica_in_a_long_sync_is_behind_without_any_put),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -217,6 +217,26 @@ static void the_option_names_servers(void **state)
 	assert_int_equal(redis_url_parse("redis+sentinel:///main", &url, NULL, NULL), 0);
 }
 
+static void replicas_in_a_full_sync_are_found(void **state)
+{
+	static const struct {
+		const char *value, *addr;
+	} rows[] = {
+		{"ip=10.0.0.2,port=1,state=wait_bgsave,offset=0,lag=0\r\n", "10.0.0.2:1"},
+		{"ip=::1,port=6379,state=send_bulk,offset=0,lag=0,type=replica\r\n", "[::1]:6379"},
+		{"ip=r2,port=1,state=online,offset=9,lag=0\r\n", ""},
+		{"ip=10.0.0.2,port=0,state=wait_bgsave,offset=0,lag=0\r\n", ""},
+		{"ip=a b,port=1,state=send_bulk", ""},
+		{"ip=r2,port=", ""},
+	};
+	char addr[RAFT_ADDR_MAX];
+
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+		assert_string_equal(
+			redis_sync_parse(rows[i].value, addr) ? addr : "", rows[i].addr);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -230,6 +250,7 @@ int main(void)
 		cmocka_unit_test(what_is_no_range_is_refused),
 		cmocka_unit_test(the_option_names_servers),
 		cmocka_unit_test(ordinary_urls_are_understood),
+		cmocka_unit_test(replicas_in_a_full_sync_are_found),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
