@@ -49,7 +49,10 @@ lost_bytes_come_back_from_a_backup_and_newer_ones_stay() {
 	begin_with
 	bulky {1..3} >"$(queue 1 jobs)"
 	ctl queue set jobs --max-deliveries 1
+	bulky {5..6} >lines
+	cp lines "$(queue 1 begun)" # one write, and so one key
 	mkdir backup
+	ctl backup backup/coordfs
 	redis 1 --rdb backup/dump.rdb
 	redis 1 flushall
 	jobs_are ""
@@ -63,6 +66,13 @@ lost_bytes_come_back_from_a_backup_and_newer_ones_stay() {
 	done
 	ctl queue requeue jobs
 	jobs_are "$(bulky {1..4})"
+
+	# A key that has lost only its finished jobs gets them back.
+	ctl queue pop begun
+	wait_until 10 eval "redis 1 --scan | xargs -n1 redis-cli -p $base hlen | grep -x 1"
+	backup_port=$((base + 1)) master_host=127.0.0.1 master_port=$base follow_manual migrate
+	ctl queue restore backup/coordfs begun
+	diff <(bulky 6 5 6) "$(queue 1 begun@drain)"
 }
 
 a_full_redis_refuses_values_until_it_has_room() {
