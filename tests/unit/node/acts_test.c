@@ -86,7 +86,7 @@ static void a_flood_of_one_kind_hides_no_other(void **state)
 	(void)history_new(n->state, &(struct history_setting){.dir = {"kept", 4},
 					    .keep_ms = 60000,
 					    .max_bytes = HISTORY_BYTES_DEFAULT,
-					    .max_entries = HISTORY_ENTRIES_DEFAULT});
+					    .max_entries = HISTORY_ENTRIES_MAX});
 	for (size_t kind = 0; kind < ARRAY_SIZE(kinds); kind++) {
 		assert_int_equal(repeat(n, &all, kind, 101), 100);
 	}
