@@ -32,11 +32,13 @@ void redis_streams_note_put(struct redis *r, const struct redis_position *before
 
 void redis_streams_judge(struct redis_link *master, const struct redis_replica *replica)
 {
+	const bool has_synced =
+		redis_stream_is(&master->promoted_at.stream, &replica->missed.stream);
 	const bool has_caught_up =
-		redis_stream_is(&master->promoted_at.stream, &replica->missed.stream) &&
-		master->promoted_at.offset > replica->missed.offset;
+		has_synced && master->promoted_at.offset > replica->missed.offset;
 
-	master->stale = master->stale || ((replica->behind || replica->joins) && !has_caught_up);
+	master->stale = master->stale || (replica->behind && !has_caught_up) ||
+			(replica->joins && !has_synced);
 }
 
 void redis_streams_tick(struct redis *r)
