@@ -309,10 +309,10 @@ static void check_file(struct pusher *p, const struct input *in)
 	}
 }
 
-/* Call it for each line before it is added. */
+/* Call it for each line before it is added. With --unique, add() refuses any second line. */
 static void check_size(struct pusher *p, size_t len)
 {
-	if (len > CORE_MESSAGE_MAX) {
+	if (len > CORE_MESSAGE_MAX && (p->ctl->unique == NULL || p->n == 0)) {
 		flush(p);
 		ctl_fail(CTL_FAILED, "%s: line %zu " TOO_LARGE, p->ctl->operands[0], p->pushed + 1,
 			CORE_MESSAGE_MAX >> 10);

@@ -160,6 +160,8 @@ with_whole_lines_a_file_is_pushed_whole_or_not_at_all() {
 	expect_status 125 ctl queue push piped < <(cat list) 2>said
 	grep 'piped: line 3 is too large' said
 	expect_equal 2 "$(queue_attribute 1 piped depth)" "jobs before the large line of a pipe"
+	expect_status 2 ctl queue push --unique key piped < <(tail -n +2 list) 2>said
+	expect_equal 2 "$(queue_attribute 1 piped depth)" "jobs after a refused --unique"
 	{ head -c $((960 << 10)) /dev/zero | tr '\0' x && printf '\r\n'; } >list
 	ctl queue push longest <list
 	expect_equal 0 "$(queue_attribute 1 saved depth)" "jobs of the refused files"
