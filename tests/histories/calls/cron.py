@@ -110,7 +110,8 @@ class NamedCron(Cron):
 
     def edit(self, release):
         renames = self.mix.seed % 2 == 1
-        name = self.random.choice(["", "", "# name: a", "# name: b"]) if renames else ""
+        names = ["# name: last"] if release == "last" else ["", "", "# name: a", "# name: b"]
+        name = self.random.choice(names) if renames else ""
         line = CRONTAB.format(every=EVERY_S, longest=LONGEST_S, marks=self.marks).replace("# name: tick", name)
         self.crontab.write_text(f"CRONTAB_NAME={self.tab}{line.rstrip()} # {0 if renames else release}\n")
 
@@ -126,7 +127,7 @@ class NamedCron(Cron):
         super().step()
 
     def finish(self):
-        self.edit("last")
+        self.edit("last")  # an unchanged copy may be outdated, and then waits three minutes for a killed service
         super().finish()
 
 
