@@ -133,7 +133,7 @@ a_sender_that_ends_early_prints_the_command_too() {
 	done
 	expect_status 124 ctl queue push --wait --results -w 0 early "$(held go)" 2>late
 	{ held go && head -c 1000000 /dev/zero; } >list
-	expect_status 125 send early <list 2>error
+	expect_status 125 send early < <(cat list) 2>error # nothing of a regular file would be pushed
 	touch go
 	for ending in HUP TERM late error; do
 		expect_equal go "$(grep '^  coordctl ' "$ending" | sh | tail -n 1)" "the result after $ending"
