@@ -76,6 +76,7 @@ a_voter_whose_address_has_changed_is_a_problem() {
 	advised "$n1" member_undialable 'members move NODE HOST:PORT'
 	ctl_on 1 members move n3 "$NET.33:$NET_PORT"
 	goes "$n1" member_undialable
+	wait_until 20 eval 'ctl_on 3 members | grep "Any one server may fail now"' # it has its channels again
 	ctl_on 3 leave
 	join_anew
 }
