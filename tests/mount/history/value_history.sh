@@ -65,6 +65,26 @@ a_removed_directory_is_copied_back() {
 	(cd "$(mnt c1)/history" && TZ=UTC ctl history app/ | awk 'NR == 2 { print $1 }' | xargs -I{} find . -maxdepth 1 -name {}) | grep .
 }
 
+# The undo makes more entries than the history has room for.
+the_undo_of_the_guide_works_in_a_full_history() {
+	local block at text i
+	for block in history-undo history-copy; do
+		keep "$block" --max-entries 15
+		for i in {0..9}; do
+			ctl put "$block/$i" good
+		done
+		at=$(moment "$block")
+		cp -a "$(value 1 "$block")" "$work/$block"
+		for i in {0..9}; do
+			ctl put "$block/$i" bad
+		done
+		text=$(python3 "$SOURCE/tests/lib/manual.py" show "$block" | sed "s#/mnt/coord#$(mnt 1)#g; s#\$(date .*)#$at#; s#/app#/$block#g")
+		TMPDIR=$work bash -c "$text"
+		are_equal "$work/$block" "$(value 2 "$block")"
+		fails_with 'No data available' ls "$(past 1 "$at" "$block")"
+	done
+}
+
 sql() { python3 -c 'import sqlite3, sys; print(*sqlite3.connect(sys.argv[1], isolation_level=None).execute(sys.argv[2]))' "$@"; } # FILE STATEMENT
 
 a_reader_of_the_past_gets_its_shared_lock() {
@@ -283,6 +303,7 @@ redis_keeps_former_bytes() {
 
 run_cases \
 	a_removed_directory_is_copied_back \
+	the_undo_of_the_guide_works_in_a_full_history \
 	a_reader_of_the_past_gets_its_shared_lock \
 	each_kind_of_change_is_listed_with_its_author \
 	a_moment_that_is_not_there_is_an_error \
