@@ -38,7 +38,7 @@ struct pusher {
 	char *texts[BATCH_MESSAGES]; /* owned: the messages of the batch, in base64 */
 	size_t n;
 	size_t bytes;
-	bool warned_of_blank;
+	bool warned_of_blank, warned_of_mark;
 	char key[MESSAGE_LEASE_BYTES]; /* what all keys begin with; empty: no keys are sent */
 	size_t unanswered;     /* messages of a try with the present key that may yet count */
 	struct batch *awaited; /* owned; NULL: there is no --wait */
@@ -282,6 +282,19 @@ static void warn_if_blank(struct pusher *p, const char *line, size_t len)
 	}
 }
 
+/* cat(1) leaves the mark of each further list that it joins. Programs may push such bytes on
+ * purpose. */
+static void warn_if_mark(struct pusher *p, const char *line, size_t len)
+{
+	if (len >= 3 && memcmp(line, "\xef\xbb\xbf", 3) == 0 && !p->warned_of_mark) {
+		p->warned_of_mark = true;
+		(void)fprintf(stderr,
+			"coordctl: line %zu begins with a byte order mark, which stays in its "
+			"message: push each list by itself, and do not join them with cat\n",
+			p->pushed + p->n + 1);
+	}
+}
+
 /* The lines of a file are known beforehand. If those before a bad one were pushed, a second try
  * would double them. */
 static void check_file(struct pusher *p, const struct input *in)
@@ -382,6 +395,7 @@ static void add_input(struct pusher *p, uint64_t end_ms)
 			}
 			if (is_text) {
 				warn_if_blank(p, data, len);
+				warn_if_mark(p, data, len);
 			}
 			add(p, data, len);
 		}

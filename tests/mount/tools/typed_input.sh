@@ -155,6 +155,11 @@ the_workers_of_queues_are_listed() {
 	kill $busy $idle
 }
 
+joined_lists_get_a_warning() {
+	printf '\xef\xbb\xbf%s\r\n' cat dog | says 0 'line 2 begins with a byte order mark' coordctl queue push joined
+	expect_equal $'cat,\xef\xbb\xbfdog' "$(paste -s -d , "$(queue 1 joined@drain)")" "jobs"
+}
+
 a_list_may_end_its_lines_with_cr() {
 	printf 'cat\r\rdog\r' | says 0 'line 2 is blank' coordctl queue push mac
 	printf '\xef\xbb\xbffox\rowl' | is_silent 0 coordctl queue push mac
@@ -198,5 +203,6 @@ run_cases \
 	a_refusal_says_what_is_wrong_in_the_words_of_coordctl \
 	explain_agrees_with_the_index_by_message \
 	the_workers_of_queues_are_listed \
+	joined_lists_get_a_warning \
 	a_list_may_end_its_lines_with_cr \
 	a_missing_queue_is_named_with_a_similar_one
