@@ -119,14 +119,20 @@ the_queue_comes_back_in_order_and_the_files_go() {
 	done
 }
 
-# fills DIR: pushes until that is refused, and then consumes all that was accepted.
+# fills DIR: pushes until that is refused, and then consumes all that was accepted. A snapshot frees the log, so a disk can have room
+# again just after a refusal. If the status has no problem then, the queue must take more.
 fills() {
-	local jobs=$1.mnt/queues/jobs
-	expect_failure push_lines "$jobs" 1 10000000 2>"$work/said"
-	grep "No space left on device" "$work/said"
+	local jobs=$1.mnt/queues/jobs before
+	count=0
+	while true; do
+		before=$count
+		expect_failure push_lines "$jobs" $((count + 1)) 10000000 2>"$work/said"
+		grep "No space left on device" "$work/said"
+		count=$(jq '.queues[0].depth' "$1.mnt/status/queues")
+		! jq -e 'any(.problems[]; .kind == "store")' "$1.mnt/status/problems" || break
+		[ "$count" -gt "$before" ] || fail "pushes are refused, and the status has no problem of the store"
+	done
 	[ -n "$(ls "$1/backlog")" ]
-	jq -e 'any(.problems[]; .kind == "store")' "$1.mnt/status/problems"
-	count=$(jq '.queues[0].depth' "$1.mnt/status/queues")
 	has_backlog <(cat "$jobs@batch@drain") "$count"
 	wait_until 20 push_lines "$jobs" 1 1
 }
