@@ -11,12 +11,12 @@ SHORT="flock_basic flock_death views forced name_locks guarantees
 	clean_stop all_killed partition restart_mounted released_data spread no_mount"
 
 # Where nothing can be mounted, as in a container, only these run, on nodes without mounts. Their cases that need a mount begin with
-# need_mounts. The long test `default_container` runs them in that way.
+# need_mounts. Before a release, `default_container` runs them in that way.
 WITHOUT_MOUNTS="cron no_mount api_leases api_tables api_waits coordctl_once coordctl_values queue_push_wait"
 
 # Not in CI, which has no time for them. The first two lines build a system or boot one. The next two repeat, at length, faults
 # and loads that the generated histories have too. Those of the last line repeat others on Redis, or need an idle machine.
-RELEASE="clean_container containers debian_kernel manual package whole_week
+RELEASE="clean_container containers debian_kernel default_container manual package whole_week
 	filesystems link_time newest_libfuse programs_npm publish site
 	delegation inotify_kills kill_steps supervisor upgrade_leased
 	api_crowd benchmarks cache_coherence many_waiters slow_link store_bulk
