@@ -43,6 +43,12 @@ prometheus_has() {
 	[ "$found" = "$3" ]
 }
 
+# The series ALERTS would still have, for five minutes, the alerts from before a restart of Prometheus.
+no_alert_is_active() {
+	at "$MONITOR" curl -fsS -m 10 http://127.0.0.1:9090/api/v1/rules | jq -c '.data.groups[].rules[] | {name, health, alerts}' | tee "$work/said" |
+		jq -e -s 'length > 0 and all(.health == "ok" and all(.alerts[]?; .labels.problem == "no_exit_status"))'
+}
+
 prometheus_has_discovered() { # INSTANCES
 	at "$MONITOR" curl -fsS -m 10 http://127.0.0.1:9090/api/v1/targets |
 		jq -r '[.data.activeTargets[].labels | select(.job == "web").instance] | sort | join(" ")' | tee "$work/said" | grep -x -F "$1"
@@ -88,7 +94,7 @@ the_status_says_that_all_is_well() {
 		wait_until 30 problems_are "$i" ""
 	done
 	wait_until 30 prometheus_has 'up{job="coordfs"} == 1' instance "n1:8081 n2:8081 n3:8081"
-	wait_until 30 prometheus_has 'ALERTS{problem!="no_exit_status"}' alertname ""
+	wait_until 30 no_alert_is_active
 }
 
 all_is_well() {
