@@ -332,46 +332,60 @@ static void add_setting(cJSON *body, const struct queue_setting *s, uint64_t val
 	}
 }
 
-/* An older node ignores a setting that it does not know, and reports success for the others. */
-static void require_setting(struct client *c, const struct queue_setting *s)
+/* Gives a setting in a request of its own, which an older node refuses. Beside other settings, that
+ * node would ignore it. Its /version does not help: a proxy may pass the next request elsewhere. */
+static struct answer set_alone(const struct ctl *ctl, struct client *c, size_t setting)
 {
-	CLEANUP(answer_fini) struct answer a = client_must(c, "/version", NULL);
-	const cJSON *known = cJSON_GetObjectItemCaseSensitive(a.json, "queue_settings");
-	const cJSON *name;
+	const struct queue_setting *s = &queue_settings[setting];
+	cJSON *body = message_queue(ctl->operands[0]);
+	struct answer a;
+	const char *field;
 
-	cJSON_ArrayForEach(name, known)
-	{
-		if (cJSON_IsString(name) && strcmp(name->valuestring, s->name) == 0) {
-			return;
-		}
+	add_setting(body, s, ctl->settings[setting]);
+	a = CALL(c, "/queue/set", body);
+	client_need_status(c, &a);
+	field = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(a.json, "field"));
+	if (a.status == 400 && field != NULL && strcmp(field, s->name) == 0) {
+		ctl_fail(CTL_FAILED,
+			"the node runs an older release, without the setting %s: upgrade that node "
+			"first",
+			s->name);
 	}
-	ctl_fail(CTL_FAILED,
-		"the node runs an older release, without the setting %s: upgrade that node first",
-		s->name);
+	if (a.status != 200) {
+		ctl_fail(CTL_FAILED, "%s", answer_message(&a));
+	}
+	return a;
 }
 
 int ctl_queue_set(const struct ctl *ctl)
 {
 	cJSON *body = message_queue(ctl->operands[0]);
 	CLEANUP(client_freep) struct client *c = client_new(ctl->socket);
-	struct answer a;
+	CLEANUP(answer_fini) struct answer a = {0};
+	const bool has_protect = ctl->settings[QUEUE_SETTING_PROTECT] != CTL_UNSET;
+	bool has_others;
 
 	for (size_t i = 0; i < QUEUE_SETTINGS_N; i++) {
-		if (ctl->settings[i] != CTL_UNSET) {
+		if (ctl->settings[i] != CTL_UNSET && i != QUEUE_SETTING_PROTECT) {
 			add_setting(body, &queue_settings[i], ctl->settings[i]);
 		}
 	}
-	if (cJSON_GetArraySize(body) == 1) {
+	has_others = cJSON_GetArraySize(body) > 1;
+	if (!has_protect && !has_others) {
 		ctl_usage("an option is missing: name a setting, such as --max-depth 1000");
 	}
 	when_check_queue(ctl, c);
-	if (ctl->settings[QUEUE_SETTING_PROTECT] != CTL_UNSET) {
-		require_setting(c, &queue_settings[QUEUE_SETTING_PROTECT]);
+	if (has_protect) {
+		a = set_alone(ctl, c, QUEUE_SETTING_PROTECT);
 	}
-	a = client_must(c, "/queue/set", body);
+	if (has_others) {
+		answer_fini(&a);
+		a = client_must(c, "/queue/set", body);
+	} else {
+		cJSON_Delete(body);
+	}
 	if (ctl->json) {
 		(void)fputs(a.text, stdout);
 	}
-	answer_fini(&a);
 	return CTL_OK;
 }

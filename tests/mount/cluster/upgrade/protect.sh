@@ -7,6 +7,10 @@
 . "$(dirname "$0")/../../../lib/cluster.sh"
 # shellcheck source=tests/lib/ctl.sh
 . "$SOURCE/tests/lib/ctl.sh"
+# shellcheck source=tests/lib/api.sh
+. "$SOURCE/tests/lib/api.sh"
+# shellcheck source=tests/lib/proxies.sh
+. "$SOURCE/tests/lib/proxies.sh"
 
 cp "${COORDFS_OLDER:?}"/{coordd,coordctl} "$work/"
 export COORDFS_COORDD=$work/coordd
@@ -19,6 +23,25 @@ upgrade() { # MACHINE
 	mv "$work/coordd.new" "$work/coordd"
 	wait_until 20 ctl_on "$1" restart
 	cmp "$BUILD/coordd" "/proc/$(node_pid "$1")/exe"
+}
+
+# A report of one server says nothing about the server that gets the next request.
+protect_is_refused_behind_a_proxy_of_both_releases() {
+	command -v haproxy >/dev/null || skip "no haproxy"
+	local proxy=127.0.0.1:$((port + 24)) new old
+	new=$(url 2) old=$(url 3)
+	upgrade 2
+	run_haproxy "$work/proxy" <<-END &
+		listen coordfs
+			bind $proxy
+			use-server new if METH_GET
+			server new ${new#*//} weight 0
+			server old ${old#*//}
+	END
+	wait_until 20 curl -fs -m 5 "http://$proxy/healthz"
+	expect_status 125 "$BUILD/coordctl" --url "http://$proxy" queue set --backoff 10s --protect yes proxied 2>"$work/said"
+	grep -i upgrade "$work/said"
+	absent "$(queue 3 proxied)"
 }
 
 both_wait_for_the_last_server() {
@@ -67,5 +90,5 @@ a_new_client_counts_dropped_lines_and_deletes_the_queue() {
 	absent "$(queue 1 jobs)"
 }
 
-run_cases both_wait_for_the_last_server an_old_client_uses_a_protected_queue_and_cannot_remove_it \
-	a_new_client_counts_dropped_lines_and_deletes_the_queue
+run_cases protect_is_refused_behind_a_proxy_of_both_releases both_wait_for_the_last_server \
+	an_old_client_uses_a_protected_queue_and_cannot_remove_it a_new_client_counts_dropped_lines_and_deletes_the_queue
