@@ -32,7 +32,7 @@ make_report_due() { # UNIT
 the_archive_the_package_and_a_system_are_made() {
 	make_package
 	"$SOURCE/etc/release/archive.sh" "$BUILD" "$work/downloads"
-	[ -d "$root" ] || make_system systemd-sysv,cron,tzdata,curl,jq,inotify-tools
+	[ -d "$root" ] || make_system systemd-sysv,cron,tzdata,curl,jq,inotify-tools,rsync
 	cp "$work"/downloads/coordfs_*.deb "$root/FILE.deb"
 	in_root apt-get install -y --download-only ./FILE.deb # the machines reach no mirror
 	rm "$root/FILE.deb"
