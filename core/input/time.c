@@ -344,7 +344,7 @@ static const char *find_moment(struct items *t, const struct time_context *c, in
 		return SCAN_UNREADABLE;
 	}
 	if (!has_date && t->clock_ms == NONE) {
-		return "is ambiguous without a time of day: write 'tomorrow 06:00'";
+		return "is ambiguous without a time of day: add one, such as 06:00";
 	}
 	if (t->midnight && (has_day || t->weekday != NONE)) {
 		return "is ambiguous, since a day begins and ends at midnight: write 00:00";
