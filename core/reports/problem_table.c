@@ -413,7 +413,7 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"repair the workers, or what they need. To save the attempts of the jobs "
 		"meanwhile, run `coordctl queue pause NAME`",
 		.cause = "a queue that is not paused has had failures and no success for "
-			 "`--worry-after`. One bad job in an otherwise idle queue does not count. "
+			 "`--worry-after`. One bad job counts only if others wait behind it. "
 			 "While a job is in flight, the failures must have gone on for that long. "
 			 "`coordctl status` shows the last reason",
 		.see = "guide/jobs.md#jobs-that-keep-failing"},

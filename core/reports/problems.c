@@ -501,6 +501,17 @@ static bool may_be_failing(const struct node *n, const struct queue *q)
 						!is_long_ago(n, f->last_unix_ms));
 }
 
+/* A message that is old because a worker is busy with it has not waited for a bad job. */
+static bool others_have_waited(const struct node *n, const struct queue *q)
+{
+	struct core_queue_worker slowest;
+	struct core_queue_counts counts;
+
+	return queue_known_counts(n, q->serial, &counts, &slowest) &&
+	       counts.in_flight < q->messages.depth &&
+	       (counts.in_flight == 0 || slowest.age_ms < n->o.worry_ms);
+}
+
 /* After a reboot, the jobs that it has ended run again, and may take long. So while a job is in
  * flight, the failures themselves must have gone on for long. */
 static void find_failing(const struct problems *p, const struct queue *q)
@@ -512,6 +523,9 @@ static void find_failing(const struct problems *p, const struct queue *q)
 	struct core_queue_worker slowest;
 	struct core_queue_counts counts;
 
+	if (to_retry <= 1 && !others_have_waited(n, q)) {
+		return;
+	}
 	if (f->last_unix_ms < f->first_unix_ms + n->o.worry_ms &&
 		(!queue_known_counts(n, q->serial, &counts, &slowest) || counts.in_flight > 0)) {
 		return;

@@ -304,6 +304,23 @@ static void one_bad_job_is_a_problem_only_if_others_wait(void **state)
 	assert_int_equal(alarms_after(w, WORRY_MS / 2), CLIENT);
 }
 
+static void one_bad_job_beside_a_long_one_is_no_problem(void **state)
+{
+	struct world *w = *state;
+	struct one running;
+
+	push(w, 1, "long");
+	take(w, 2, &running);
+	push(w, 1, "bad");
+	for (unsigned i = 0; i < 5; i++) {
+		fails(w, 0);
+		assert_int_equal(alarms_after(w, WORRY_MS / 3), 0);
+	}
+	assert_int_equal(depth(w, 1), 1); /* the bad job is dead */
+	push(w, 1, "waits");
+	assert_int_equal(alarms_after(w, WORRY_MS / 3), 0);
+}
+
 /* As after a reboot of their machine. */
 static void long_retries_are_no_problem(void **state)
 {
@@ -345,6 +362,7 @@ int main(void)
 		jobs_test(a_pausing_worker_is_listed_once_until_it_is_silent),
 		problem_test(failures_without_a_success_are_a_problem),
 		problem_test(one_bad_job_is_a_problem_only_if_others_wait),
+		problem_test(one_bad_job_beside_a_long_one_is_no_problem),
 		problem_test(long_retries_are_no_problem),
 		problem_test(the_failures_of_dead_jobs_are_forgotten),
 	};
