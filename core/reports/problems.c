@@ -813,7 +813,7 @@ static const char *trouble_of_job(const struct node *n, const struct value *reco
 			       : "its last run was lost, as when its machine dies: it began";
 	}
 	if (overdue && of_cron) {
-		return "a successful run is overdue, and one is under way: " LOOKED_AFTER;
+		return "a successful run is overdue, and one is under way: its record was written";
 	}
 	return overdue ? "a successful run is overdue: the present one began" : NULL;
 }
