@@ -273,6 +273,11 @@ static const char *result_of(const struct run_end *end)
 	UNREACHABLE();
 }
 
+static bool is_later(const struct once *o, int64_t start)
+{
+	return start > o->period.start && counts(o, start);
+}
+
 static void mark_done(const struct once *o, struct record *r)
 {
 	const time_t now = (time_t)(cluster_time_ms() / 1000);
@@ -292,7 +297,8 @@ struct ending {
 };
 
 /* A success is written whoever has the lock by now, unless its results may be lost. It is also
- * written if the record has it already: an earlier try may have left it on this node only. */
+ * written if the record has it already: an earlier try may have left it on this node only.
+ * What the record says of a later period stays. */
 static char *with_end(void *arg, const char *text)
 {
 	const struct ending *e = arg;
@@ -302,10 +308,14 @@ static char *with_end(void *arg, const char *text)
 	CLEANUP(record_fini) struct record r;
 
 	record_init(&r, text);
-	if (strcmp(result, RECORD_DONE) == 0) {
-		mark_done(o, &r);
-	} else if (!is_ours(o, &r)) {
+	if (strcmp(result, RECORD_DONE) != 0 && !is_ours(o, &r)) {
 		return NULL; /* a later run has begun */
+	}
+	if (strcmp(result, RECORD_DONE) == 0 && !is_later(o, strtoll(r.done, NULL, 10))) {
+		mark_done(o, &r);
+	}
+	if (is_later(o, (int64_t)ctl_number(r.run, "period"))) {
+		return record_text(&r);
 	}
 	describe(o, result, &r);
 	(void)cJSON_AddNumberToObject(r.run, "status", end->status);

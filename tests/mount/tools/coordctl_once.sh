@@ -102,6 +102,21 @@ a_record_of_an_older_release_counts() {
 	expect_equal n7 "$(field old host)" "the host"
 }
 
+# A machine that was cut off records its success when another has already run the job for the next period.
+a_late_success_leaves_the_next_period_alone() {
+	local today tomorrow
+
+	today=$(date -d 0:00 +%s)
+	tomorrow=$((today + 86400))
+	printf '%s\n' "$tomorrow done" "{\"period\":$tomorrow,\"token\":\"0\",\"result\":\"done\"}" |
+		daily late coordctl put once-per-day/late
+	expect_equal "$tomorrow done" "$(ctl get once-per-day/late | sed -n 1p)" "the last success"
+	printf '%s\n' 0 "{\"period\":$tomorrow,\"token\":\"0\",\"result\":\"failed\"}" |
+		daily later coordctl put once-per-day/later
+	expect_equal failed "$(field later result)" "the result"
+	daily later false
+}
+
 periods_have_one_name_and_begin_on_time() {
 	ctl lock run --once-per 360m six true
 	ctl lock run --once-per 6h six false
@@ -150,6 +165,7 @@ run_cases \
 	only_a_success_ends_a_warning_each_time \
 	a_job_that_does_not_start_or_end_is_not_done \
 	a_record_of_an_older_release_counts \
+	a_late_success_leaves_the_next_period_alone \
 	periods_have_one_name_and_begin_on_time \
 	a_day_with_two_midnights_begins_at_the_first \
 	a_job_of_a_user_runs_once_or_is_refused
