@@ -145,6 +145,31 @@ static void take_answer(struct redis *r, struct redis_link *master, struct redis
 	}
 }
 
+/* The master in use that the replica at `addr` has become. NULL: none. */
+static struct redis_link *master_at(
+	const struct redis *r, const char *addr, const struct redis_link *l)
+{
+	struct redis_link *master;
+
+	DL_FOREACH (r->map.links, master) {
+		if ((strcmp(master->addr, addr) == 0 ||
+			    (l != NULL && l->step == LINK_UP && is_same_server(l, master))) &&
+			redis_map_uses(r, master)) {
+			return master;
+		}
+	}
+	return NULL;
+}
+
+/* In a Redis Cluster, a replica takes over all slots of its master. So one that has slots beside
+ * that master belongs to another shard. */
+static bool has_other_slots(const struct redis *r, const struct redis_link *master,
+	const struct redis_replica *replica, const struct redis_link *l)
+{
+	return r->map.cluster && !r->map.stale && !replica->listed && redis_map_uses(r, master) &&
+	       master_at(r, replica->addr, l) != NULL;
+}
+
 /* The address of the replica leads to `l`, which answers as a master. */
 static void take_master(struct redis *r, struct redis_link *master, struct redis_replica *replica,
 	const struct redis_link *l)
@@ -157,6 +182,10 @@ static void take_master(struct redis *r, struct redis_link *master, struct redis
 			redis_streams_judge(master, replica);
 			redis_replicas_remove(&master->replicas, replica);
 		}
+		return;
+	}
+	if (has_other_slots(r, master, replica, l)) {
+		redis_replicas_remove(&master->replicas, replica);
 		return;
 	}
 	if (replica->dead && redis_stream_is(&l->promoted_at.stream, &master->stream)) {
@@ -197,31 +226,17 @@ void redis_replica_links_adopt(struct redis *r, struct redis_link *former_master
 				redis_replicas_add(&r->orphans, replica->addr);
 
 			orphan->behind = replica->behind;
+			orphan->joins = replica->joins;
 			orphan->has_answered = replica->has_answered;
-			orphan->missed =
-				replica->behind ? replica->missed : former_master->replicas.acked;
+			orphan->missed = replica->behind || replica->joins
+						 ? replica->missed
+						 : former_master->replicas.acked;
 			orphan->seen_ms = uv_now(r->loop);
 			replica->behind = false;
 			replica->adopted = true;
 			former_master->replicas.recorded = false;
 		}
 	}
-}
-
-/* The master in use that the orphan has become. NULL: none. */
-static struct redis_link *master_at(
-	const struct redis *r, const char *addr, const struct redis_link *l)
-{
-	struct redis_link *master;
-
-	DL_FOREACH (r->map.links, master) {
-		if ((strcmp(master->addr, addr) == 0 ||
-			    (l != NULL && l->step == LINK_UP && is_same_server(l, master))) &&
-			redis_map_uses(r, master)) {
-			return master;
-		}
-	}
-	return NULL;
 }
 
 /* Give the orphan to the master that has taken over from its own. false: none is known yet. */

@@ -142,6 +142,13 @@ a_replica_that_is_behind_is_named_and_so_is_its_promotion() {
 
 serve_in_cluster() { serve "$1" "cluster-enabled yes" "cluster-port $((base + 1))" "cluster-announce-ip 127.0.0.$1"; } # SERVER
 
+meet_cluster() { # SERVER
+	serve_in_cluster "$1"
+	redis "$1" cluster meet 127.0.0.1 "$base" $((base + 1))
+}
+
+replicate() { wait_until 20 redis "$1" cluster replicate "$(redis "$2" cluster myid)"; } # SERVER MASTER
+
 # A Redis Cluster ignores the priority.
 the_same_holds_in_a_redis_cluster() {
 	local i
@@ -149,9 +156,8 @@ the_same_holds_in_a_redis_cluster() {
 	serve_in_cluster 1
 	redis 1 cluster addslotsrange 0 16383
 	for i in 2 3; do
-		serve_in_cluster "$i"
-		redis "$i" cluster meet 127.0.0.1 "$base" $((base + 1))
-		wait_until 20 redis "$i" cluster replicate "$(redis 1 cluster myid)"
+		meet_cluster "$i"
+		replicate "$i" 1
 	done
 	wait_until 20 has_replicas 2
 	redis 3 config set replica-priority 0
@@ -180,6 +186,47 @@ a_replica_in_its_first_sync_is_named_and_so_is_its_promotion() {
 	redis 2 replicaof no one
 	redis 2 config set bind "127.0.0.2 127.0.0.9"
 	appears 1 store_missing "store: on node 1, .*: 127.0.0.9:$base has become the master without the last writes"
+}
+
+knows_all_slots() { redis "$1" cluster info | grep cluster_slots_assigned:16384 >/dev/null; } # SERVER
+
+the_first_sync_counts_in_a_redis_cluster_too() {
+	begin_anew
+	serve_in_cluster 1
+	redis 1 config set repl-diskless-sync-delay 3600
+	redis 1 cluster addslotsrange 0 16383
+	meet_cluster 2
+	node_up "redis://127.0.0.1:$base"
+	wait_until 20 stores_a_job
+	wait_until 20 knows_all_slots 2
+	replicate 2 1
+	wait_until 20 server_is 2 '.reachable and .may_take_over and (.awaited | not)'
+	redis 2 cluster failover takeover
+	appears 1 store_missing "store: on node 1, .*: 127.0.0.2:$base has become the master without the last writes"
+}
+
+is_only_a_master() { [ "$(servers | jq -r ".servers[] | select(.addr == \"127.0.0.$1:$base\") | .role")" = master ]; } # SERVER
+
+a_replica_that_has_become_the_master_of_other_slots_is_forgotten() {
+	local i
+	begin_anew
+	serve_in_cluster 1
+	redis 1 cluster addslotsrange 1 16383
+	for i in 2 3 4; do
+		meet_cluster "$i"
+	done
+	redis 4 cluster addslots 0
+	replicate 2 1
+	replicate 3 1
+	wait_until 20 has_replicas 2
+	node_up "redis://127.0.0.1:$base"
+	wait_until 20 server_is 3 '.reachable and .state == "follows"'
+	wait_until 20 knows_all_slots 3
+	replicate 3 4
+	redis 3 cluster failover takeover
+	wait_until 20 is_only_a_master 3
+	wait_until 20 stores_a_job
+	goes 1 store_unreplicated
 }
 
 the_settings_of_replicas_are_checked() {
@@ -220,4 +267,6 @@ run_cases \
 	a_replica_that_is_behind_is_named_and_so_is_its_promotion \
 	the_same_holds_in_a_redis_cluster \
 	a_replica_in_its_first_sync_is_named_and_so_is_its_promotion \
+	the_first_sync_counts_in_a_redis_cluster_too \
+	a_replica_that_has_become_the_master_of_other_slots_is_forgotten \
 	the_settings_of_replicas_are_checked
