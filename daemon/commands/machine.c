@@ -14,6 +14,7 @@
 #include <signal.h>
 #include <spawn.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/auxv.h>
 #include <sys/pidfd.h>
 #include <sys/prctl.h>
@@ -381,14 +382,49 @@ struct start_watch {
 	bool answers;      /* a coordd has answered the last request, live or not */
 };
 
+static bool names_node(const cJSON *problem, double id)
+{
+	const cJSON *host;
+
+	cJSON_ArrayForEach(host, cJSON_GetObjectItemCaseSensitive(problem, "hosts"))
+	{
+		if (ctl_number(host, "node") == id) {
+			return true;
+		}
+	}
+	return false;
+}
+
+/* A node fetches a snapshot that does not fit again and again, which would count as progress. */
+static void check_room(struct client *c, double id)
+{
+	struct answer a = CALL(c, "/problems", .deadline_ms = call_in(REPORT_MAX_MS));
+	const cJSON *p;
+
+	cJSON_ArrayForEach(p, cJSON_GetObjectItemCaseSensitive(a.json, "problems"))
+	{
+		if (strcmp(ctl_text(p, "problem"), "snapshot_failed") == 0 && names_node(p, id)) {
+			ctl_fail(CTL_FAILED,
+				"the cluster's data does not fit on the disk of " MACHINE_DIR
+				". Make room there, and the node catches up by itself. To give up, "
+				"run 'coordctl leave'");
+		}
+	}
+	answer_fini(&a);
+}
+
 static bool is_live(struct client *c, struct start_watch *w)
 {
 	struct answer a = CALL(c, "/raft/status", .deadline_ms = call_in(REPORT_MAX_MS));
 	const bool live = ctl_number(a.json, "leader") != 0 && ctl_number(a.json, "lease_ms") != 0;
+	const double received = w->progress.received;
 
 	w->answers = a.status != 0;
 	if (!live && progress_watch(&w->progress, a.json)) {
 		w->moved_ms = ctl_now_ms();
+	}
+	if (w->progress.received < received) { /* the snapshot has begun anew */
+		check_room(c, ctl_number(a.json, "id"));
 	}
 	answer_fini(&a);
 	return live;

@@ -50,7 +50,7 @@ has_shown_progress() { [ "$(grep -E '^Catching up .*: [0-9.]+ of [0-9.]+ MiB$' "
 cat >"$work/machine" <<-SCRIPT
 	mkdir -p "$work"/{prefix/{bin,sbin},upper,overlay}
 	cp "$BUILD/coordctl" "$work/prefix/bin/"
-	ln -s "$BUILD/coordd" "$work/prefix/bin/"
+	ln -sf "$BUILD/coordd" "$work/prefix/bin/"
 	install "$SOURCE/etc/mount.coordfs.sh" "$work/prefix/sbin/mount.coordfs"
 	cp -a /etc/{passwd,group,hosts,nsswitch.conf,alternatives,ld.so.cache} "$work/upper/"
 	mount --bind "$work/upper" /etc
@@ -77,9 +77,21 @@ join_shows_the_progress_of_a_snapshot() {
 	grep 'This machine is node 4' "$work/said"
 }
 
+# A node takes 80 MiB before it has any data.
+join_ends_if_the_snapshot_does_not_fit() {
+	local join
+	join=$(ctl token --secret-file "$cluster/secret")
+	# shellcheck disable=SC2086 # it is a command
+	unshare --mount --pid --fork --kill-child --mount-proc bash -e "$work/machine" \
+		bash -c 'mount -o remount,size=100M /var/lib && ! timeout 50 "$@"' - $join --learner --address "127.0.0.1:$((port + 4))" \
+		>"$work/said" 2>&1
+	grep 'does not fit on the disk of /var/lib/coordfs' "$work/said"
+}
+
 slow_down 2>"$work/said" || skip_all "no tbf: $(<"$work/said")"
 speed_up
 cluster_up 1 --worry-after 1h
 run_cases \
 	a_node_that_reads_the_log_is_not_dead_and_can_leave \
-	join_shows_the_progress_of_a_snapshot
+	join_shows_the_progress_of_a_snapshot \
+	join_ends_if_the_snapshot_does_not_fit
