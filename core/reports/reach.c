@@ -64,9 +64,9 @@ static const struct {
 	[PEER_BREAKS_OFF] = {"it breaks off the connection", "read the log of coordd there"},
 	[PEER_OTHER_SECRET] = {"it has another secret", "give both nodes the same secret file"},
 	[PEER_NOT_ADMITTED] = {"it does not admit this node",
-		"it is in another cluster, or knows another data directory of this node: remove "
-		"this "
-		"node, and let it join with an empty one"},
+		"if its log has `node.not_remembered`, check its disk. Otherwise it is in another "
+		"cluster, or knows another data directory of this node: remove this node, and let "
+		"it join with an empty one"},
 	[PEER_EXPECTS_MOVE] = {"it expects this node at a new address",
 		"start this node at the address that `coordctl members` shows for it, and let the "
 		"other servers dial it there"},
