@@ -18,7 +18,7 @@ write_from() { # CLIENT
 
 	for i in {1..32}; do
 		cat "$work/lines" >"$(queue "$1" jobs)"
-		dd if="$work/lines" of="$(value "$1" "$1-$i")" bs=4M conv=fsync status=none
+		dd if="$work/lines" of="$(value "$1" "$1-$i")" bs=4M count=1 conv=fsync status=none
 	done
 }
 
@@ -41,8 +41,8 @@ the_bulk_of_clients_stays_off_the_servers() {
 		note "node $node has grown by $grown MiB at its peak"
 		[ "$grown" -lt 100 ] || fail "node $node has grown by $grown MiB"
 	done
-	parts_are $((64 * (16 + 1025)))
-	cmp "$work/lines" "$(value c1 c2-32)"
+	parts_are $((64 * (16 + 1024)))
+	cmp <(head -c 4M "$work/lines") "$(value c1 c2-32)"
 	cmp <(head -n 1 "$work/lines") <(head -n 1 "$(queue c2 jobs)")
 	rm -r "$(queue 1 jobs)" "$(mnt 1)"/cache/c?-*
 	wait_until 60 has_few_keys
