@@ -4,6 +4,7 @@ import re
 
 from calls.restricted import JOB
 from history import DAEMON, LOSES_WRITES, OUTAGE, SESSION, SLOW
+from model.job_life import jobs_of
 from model.locks import is_renewed_late
 from model.rules import Finding, rule
 
@@ -51,6 +52,12 @@ def misses_a_lost_value(h, call):
     return call.error == "ENOENT" and is_change and h.harmed(call.machine, 0, call.end, LOSES_WRITES)
 
 
+def nacks_an_overdue_job(h, call):
+    """After its timeout, a job may have died or been done. There is then nothing to give back."""
+    return call.op == "settle" and call.how == "nack" and call.error == "ENODATA" and any(
+        take.id == call.take and job.is_overdue(take, call.end) for job in jobs_of(h) for take in job.takes)
+
+
 def may_have_timed_out(h, call):
     """Programs do not tell why they have failed. The mount and the HTTP API do."""
     is_timeout = not call.error or call.error == "ETIMEDOUT" or not re.match(r"E[A-Z]+$|(?!503)\d{3} ", call.error)
@@ -64,7 +71,7 @@ def calls_fail_only_during_faults(h):
         span = call.since - AFTERMATH_S, call.end
         if h.judges(call, C2=h.harmed(call.machine, *span, [OUTAGE]),
                     C11=h.harmed(call.machine, *span) or call.remote and h.harmed_a_server(*span),
-                    V6=reports_a_loss(h, call), V5=misses_a_lost_value(h, call),
+                    V6=reports_a_loss(h, call), V5=misses_a_lost_value(h, call), J17=nacks_an_overdue_job(h, call),
                     L22=is_renewed_late(call), C10=may_have_timed_out(h, call)) and call.error:
             yield Finding(f"{call.op} has failed with {call.error}", [call], f"{call.op} {call.error.split(':')[0]}")
     for fault in h.faults:
