@@ -44,8 +44,10 @@ prometheus_has() {
 }
 
 # The series ALERTS would still have, for five minutes, the alerts from before a restart of Prometheus.
+# Active rules come last, since a failure shows only the last lines.
 no_alert_is_active() {
-	at "$MONITOR" curl -fsS -m 10 http://127.0.0.1:9090/api/v1/rules | jq -c '.data.groups[].rules[] | {name, health, alerts}' | tee "$work/said" |
+	at "$MONITOR" curl -fsS -m 10 http://127.0.0.1:9090/api/v1/rules |
+		jq -c '[.data.groups[].rules[] | {name, health, lastError, alerts}] | sort_by(.health != "ok" or (.alerts | length) > 0)[]' | tee "$work/said" |
 		jq -e -s 'length > 0 and all(.health == "ok" and all(.alerts[]?; .labels.problem == "no_exit_status"))'
 }
 
