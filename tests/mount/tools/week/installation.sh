@@ -101,6 +101,8 @@ equip_monitor() {
 		block prometheus-scrape
 		block prometheus | sed 1d
 	} | write $MONITOR /etc/prometheus/prometheus.yml
+	# Series from before a restart of Prometheus count for this long: 20 scrapes, as with its defaults.
+	echo 'ARGS=--query.lookback-delta=1m' | write $MONITOR /etc/default/prometheus
 	save $MONITOR bound-lines /etc/systemd/system/prometheus.service.d/coordfs.conf
 	at $MONITOR systemctl enable --now prometheus
 }
