@@ -252,6 +252,10 @@ all_servers_are_renumbered() {
 	for i in "${SERVERS[@]}"; do
 		gets_its_name_back "$i" "$NET.1$i"
 	done
+	clients_know n3:7101
+	for i in "${CLIENTS[@]}"; do
+		at "$i" sh -ec 'coordctl join --client n1,n2,n3 "$(cat /etc/coordfs/client-token)"'
+	done
 	evening
 }
 
