@@ -11,7 +11,7 @@
 cluster_up 3 --ttl $((20 * SLOW))s
 
 # A client mount has no data to back up.
-need_server() { [ -z "${COORDFS_ON_CLIENTS:-}" ] || skip "needs the socket of a server"; }
+need_server() { [ -z "${COORDFS_ON_CLIENTS:-}" ] || skip "the backup is a server's"; }
 
 fail_one() { expect_failure ctl queue run -1 "$1" -- sh -c 'echo no such file >&2; exit 3'; } # NAME
 
