@@ -56,16 +56,15 @@ bool sharers_can_be_found(void)
 	       proc_read_file((uint32_t)getpid(), FORMAT(16, "%d", fd), &file);
 }
 
-struct sharers *sharers_new(bool dead_mount)
+void sharers_list_processes(struct sharers *s)
 {
-	struct sharers *s = xcalloc(1, sizeof(*s));
 	/* The pids of another namespace would name other processes. */
 	CLEANUP(closedirp) DIR *proc = task_proc_is_own() ? opendir("/proc") : NULL;
 	const uint32_t self = (uint32_t)getpid();
 	const struct dirent *entry;
 
-	s->dead_mount = dead_mount;
-	DL_APPEND(searches, s);
+	ASSERT(s->n_seen == 0);
+	s->n_pids = 0;
 	while (proc != NULL && (entry = readdir(proc)) != NULL) {
 		const uint32_t pid = (uint32_t)strtoul(entry->d_name, NULL, 10);
 
@@ -74,6 +73,15 @@ struct sharers *sharers_new(bool dead_mount)
 			s->pids[s->n_pids++] = pid;
 		}
 	}
+}
+
+struct sharers *sharers_new(bool dead_mount)
+{
+	struct sharers *s = xcalloc(1, sizeof(*s));
+
+	s->dead_mount = dead_mount;
+	DL_APPEND(searches, s);
+	sharers_list_processes(s);
 	return s;
 }
 
@@ -136,6 +144,7 @@ void sharers_add(struct sharers *s, const struct open_file *open, const uint64_t
 		s->n_mixed -= is_mixed(f);
 		GROW(f->all, f->room, f->n + 1);
 		f->all[f->n++] = o;
+		other_opens_reset(f); /* it may need a witness */
 		s->n_mixed += is_mixed(f);
 	}
 }

@@ -42,9 +42,11 @@ bool sharers_can_be_compared(void);
 /* Begins a search among the processes that exist now: those that a holder starts to clean up are
  * left alone. `dead_mount`: the files are on a mount that is gone. */
 struct sharers *sharers_new(bool dead_mount);
+/* Before the first step: the search is among the processes that exist now, instead. */
+void sharers_list_processes(struct sharers *s);
 void sharers_free(struct sharers *s);
-/* Call this first, for all open files of the mount. `inos`: the numbers that the kernel may have
- * for the file; 0: none. */
+/* Call this for all open files of the mount, before each loss. `inos`: the numbers that the kernel
+ * may have for the file; 0: none. */
 void sharers_add(struct sharers *s, const struct open_file *open, const uint64_t inos[2]);
 /* The open file with this id has lost its lock. */
 void sharers_lose(struct sharers *s, uint64_t id);

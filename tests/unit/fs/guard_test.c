@@ -617,6 +617,17 @@ static void a_signal_counts_for_one_pid_and_one_start_time(void **state)
 	assert_false(signaller_has_sent(PID_LAST));
 }
 
+static bool step_and_send(struct signaller *s)
+{
+	uint32_t pid;
+	const bool more = signaller_next(s, &pid);
+
+	if (more && pid != 0) {
+		signaller_send_to(s, pid);
+	}
+	return more;
+}
+
 /* The holder survives its signal, takes another lock, and loses that too. */
 static void a_loss_during_a_search_is_signalled_anew(void **state)
 {
@@ -634,13 +645,38 @@ static void a_loss_during_a_search_is_signalled_anew(void **state)
 		assert_int_equal(s.n_signals, n_losses);
 		signaller_end_turn();
 	}
-	for (uint32_t pid; signaller_next(&s, &pid);) {
-		if (pid != 0) {
-			signaller_send_to(&s, pid);
-		}
+	while (step_and_send(&s)) {
 	}
 	assert_int_equal(signaller_end(&s), 1 + ARRAY_SIZE(family.tasks));
 	family_has_no_signal(&family);
+}
+
+/* Each family begins after the last loss. While the first search lasts, all later losses share one.
+ */
+static void a_lock_that_is_younger_than_a_search_is_found(void **state)
+{
+	struct fixture *f = *state;
+	struct signaller s = {.signo = SIGCONT, .journal = f->journal};
+	struct family families[4];
+	struct sharers *searches[ARRAY_SIZE(families)];
+
+	for (size_t i = 0; i < ARRAY_SIZE(families); i++) {
+		struct family *family = &families[i];
+
+		family_start(family, reopen(new_file(), O_RDWR));
+		assert_int_not_equal(holders_set_open(f->table, 0, &family->open, family->inos), 0);
+		searches[i] = signaller_search(&s, false);
+		sharers_lose(searches[i], family->open.id);
+		assert_ptr_equal(searches[i], searches[MIN(i, 1)]);
+		assert_true(step_and_send(&s));
+		signaller_end_turn();
+	}
+	while (step_and_send(&s)) {
+	}
+	for (size_t i = 0; i < ARRAY_SIZE(families); i++) {
+		family_has_no_signal(&families[i]);
+	}
+	assert_int_equal(signaller_end(&s), ARRAY_SIZE(families) * ARRAY_SIZE(families[0].tasks));
 }
 
 static void count_ends(void *ctx, enum trace_level level, const char *event, const char *kv)
@@ -756,6 +792,8 @@ int main(int argc, char **argv)
 		cmocka_unit_test(sharers_are_found_on_both_sides_of_the_openers_pid),
 		cmocka_unit_test(a_signal_counts_for_one_pid_and_one_start_time),
 		cmocka_unit_test(a_loss_during_a_search_is_signalled_anew),
+		cmocka_unit_test_setup_teardown(
+			a_lock_that_is_younger_than_a_search_is_found, setup, teardown),
 	};
 
 	test_pid = getpid();
