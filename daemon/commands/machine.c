@@ -583,16 +583,37 @@ static bool stop_client(const struct places *p, struct client *c)
 	return daemon >= 0 && machine_stop_daemon(daemon);
 }
 
+/* -1: no client answers. */
+static double lease_left_ms(struct client *c)
+{
+	struct answer a = CALL(c, "/raft/status", .deadline_ms = call_in(REPORT_MAX_MS));
+	const double ms = a.status == 200 ? ctl_number(a.json, "lease_ms") : -1;
+
+	answer_fini(&a);
+	return ms;
+}
+
+/* Waits until the lease is renewed, or has run out. */
+static bool loses_its_lease(struct client *c)
+{
+	double left = lease_left_ms(c), before = left;
+
+	while (left > 0 && left <= before) {
+		before = left;
+		(void)usleep(LOOK_EVERY_US);
+		left = lease_left_ms(c);
+	}
+	return left == 0;
+}
+
 void machine_stop_stranded_client(const struct places *p)
 {
 	struct client *c = client_new(p->socket);
-	struct answer a = CALL(c, "/raft/status", .deadline_ms = call_in(REPORT_MAX_MS));
 
-	if (a.status == 200 && ctl_number(a.json, "lease_ms") == 0 && !stop_client(p, c)) {
+	if (loses_its_lease(c) && !stop_client(p, c)) {
 		ctl_fail(CTL_FAILED,
 			"coordd runs with the old addresses: stop it, and repeat the command");
 	}
-	answer_fini(&a);
 	client_free(c);
 }
 

@@ -26,7 +26,7 @@ refused() {
 (umask 077 && head -c 32 /dev/urandom | base64 >/run/secret)
 mkdir /run/far
 unshare -m sh -c 'mount -t tmpfs none /run/far &&
-	exec coordd --dir /run/far --secret-file /run/secret --id 1 --peers 1=127.0.0.1:7201 --http off' 2>/run/far.log &
+	exec coordd --dir /run/far --secret-file /run/secret --id 1 --peers 1=127.0.0.1:7201 --listen 0.0.0.0:7201 --http off' 2>/run/far.log &
 far=(nsenter -m -t $! coordctl --socket /run/far/http.sock)
 until "${far[@]}" queue push where far; do kill -0 $! && sleep 0.05; done
 read -r _ _ _ server token < <("${far[@]}" token --client)
@@ -68,6 +68,15 @@ pid=$(cat /var/lib/coordfs-clusters/b/coordd.pid)
 sed -i s/:7201/:7209/ /etc/coordfs/b.client
 coordctl join --client --name b "$server" "$token"
 [ "$(cat /var/lib/coordfs-clusters/b/coordd.pid)" = "$pid" ]
+
+# The server's address goes out of reach, and the client is told another one while it still has a lease.
+ip route add unreachable 127.0.0.1 table 7
+ip rule add pref 2 lookup local
+ip rule add pref 1 to 127.0.0.1 ipproto tcp dport 7201 lookup 7
+ip rule del pref 0
+coordctl join --client --name b 127.0.0.2:7201 "$token"
+flock -w 20 /mnt/coord-b/locks/x true
+ip rule del pref 1
 
 # where OPTION...: prints which cluster coordctl asks.
 where() { coordctl "$@" --json queue peek where | grep -o -e near -e far -e demo; }

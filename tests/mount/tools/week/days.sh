@@ -178,17 +178,12 @@ a_machine_is_replaced() {
 	evening
 }
 
-knows() { at "$1" sh -c "tail -n 1 /var/lib/coordfs/servers | grep -F $2"; } # CLIENT ADDRESS
-
 clients_know() { # ADDRESS
 	local i
 	for i in "${CLIENTS[@]}"; do
-		wait_until 30 knows "$i" "$1"
+		wait_until 30 at "$i" sh -c "tail -n 1 /var/lib/coordfs/servers | grep -F $1"
 	done
 }
-
-# `join --client` restarts a client only when its lease has run out: see coordctl(1).
-knows_or_has_no_lease() { knows "$@" || at "$1" cat /mnt/coord/status/raft | jq -e '.lease_ms == 0'; } # CLIENT ADDRESS
 
 # gets_its_name_back SERVER ADDRESS: the other days know the servers as n1 to n3.
 gets_its_name_back() {
@@ -242,7 +237,6 @@ all_servers_are_renumbered() {
 	done
 	all_become_ready
 	for i in "${CLIENTS[@]}"; do
-		wait_until 30 knows_or_has_no_lease "$i" "$NET.13:7101"
 		at "$i" bash -ec "$(block renumber-client | sed "s/192\.0\.2/$NET/g")"
 	done
 	clients_know "$NET.13:7101"
