@@ -140,7 +140,11 @@ a_replica_that_is_behind_is_named_and_so_is_its_promotion() {
 	appears 1 store_missing "store: on node 1, .*: 127.0.0.3:$base has become the master without the last writes"
 }
 
-serve_in_cluster() { serve "$1" "cluster-enabled yes" "cluster-port $((base + 1))" "cluster-announce-ip 127.0.0.$1"; } # SERVER
+# Masters with equal epochs raise them one by one, which can undo a takeover.
+serve_in_cluster() { # SERVER
+	serve "$1" "cluster-enabled yes" "cluster-port $((base + 1))" "cluster-announce-ip 127.0.0.$1"
+	redis "$1" cluster set-config-epoch "$1"
+}
 
 meet_cluster() { # SERVER
 	serve_in_cluster "$1"
