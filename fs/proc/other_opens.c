@@ -211,9 +211,7 @@ void other_opens_note_holder(struct file_opens *f, const struct proc_descriptor 
 		examine(f);
 		dismiss_witnesses(f, d);
 	}
-	if (!f->is_examined || f->unwitnessed != NULL) {
-		note_descendants(f, d->pid, lost);
-	}
+	note_descendants(f, d->pid, lost); /* a witness may end before the walk */
 }
 
 /* --- descriptors ------------------------------------------------------------------------------ */

@@ -37,6 +37,7 @@ struct sharers {
 	struct known_process *spared;   /* seen out of turn, without a lost open file */
 	size_t n_mixed;                 /* files that have both lost and other opens */
 	const struct open_file *oldest; /* borrowed: of the lost ones */
+	uint64_t n_added;               /* opens, with the forgotten ones */
 
 	uint32_t *pids; /* owned; ascending */
 	size_t n_pids, room;
@@ -56,7 +57,7 @@ bool sharers_can_be_found(void)
 	       proc_read_file((uint32_t)getpid(), FORMAT(16, "%d", fd), &file);
 }
 
-void sharers_list_processes(struct sharers *s)
+static void list_processes(struct sharers *s)
 {
 	/* The pids of another namespace would name other processes. */
 	CLEANUP(closedirp) DIR *proc = task_proc_is_own() ? opendir("/proc") : NULL;
@@ -81,8 +82,15 @@ struct sharers *sharers_new(bool dead_mount)
 
 	s->dead_mount = dead_mount;
 	DL_APPEND(searches, s);
-	sharers_list_processes(s);
+	list_processes(s);
 	return s;
+}
+
+static void file_opens_fini(struct file_opens *f)
+{
+	other_opens_reset(f);
+	TABLE_FREE(f->descendants);
+	free(f->all);
 }
 
 void sharers_free(struct sharers *s)
@@ -91,9 +99,7 @@ void sharers_free(struct sharers *s)
 		return;
 	}
 	for (struct file_opens *f = s->files; f != NULL; f = f->hh.next) {
-		other_opens_reset(f);
-		TABLE_FREE(f->descendants);
-		free(f->all);
+		file_opens_fini(f);
 	}
 	TABLE_FREE(s->files);
 	TABLE_FREE(s->opens);
@@ -114,7 +120,7 @@ static bool is_mixed(const struct file_opens *f)
 
 static uint64_t unused_id(const struct sharers *s)
 {
-	return UINT64_MAX - HASH_COUNT(s->opens);
+	return UINT64_MAX - s->n_added;
 }
 
 /* A new mount repeats the ids of a dead one. Such an id names the open that has a lock to lose. */
@@ -137,6 +143,7 @@ void sharers_add(struct sharers *s, const struct open_file *open, const uint64_t
 	o = TABLE_NEW(s->opens, is.id, id);
 	o->is = *open;
 	o->is.id = id;
+	s->n_added++;
 	for (size_t i = 0; i < 2 && inos[i] != 0; i++) {
 		struct file_opens *f = TABLE_GET(s->files, ino, inos[i]);
 
@@ -169,6 +176,37 @@ void sharers_lose(struct sharers *s, uint64_t id)
 		other_opens_lose(f, &o->is);
 		s->n_mixed += is_mixed(f);
 		inode_filter_add(&s->filter, f->ino);
+	}
+}
+
+/* The record of a closed open could be taken for the one that has its id now. Or it would have no
+ * witness, and hide the processes of a lost one. */
+void sharers_renew(struct sharers *s)
+{
+	struct file_opens *f, *next_file;
+	struct known_open *o, *next;
+
+	list_processes(s);
+	HASH_ITER (hh, s->files, f, next_file) {
+		const size_t n = f->n;
+
+		f->n = 0;
+		for (size_t i = 0; i < n; i++) {
+			if (f->all[i]->lost) {
+				f->all[f->n++] = f->all[i];
+			}
+		}
+		other_opens_reset(f);
+		if (f->n == 0) {
+			file_opens_fini(f);
+			TABLE_DROP(s->files, f);
+		}
+	}
+	s->n_mixed = 0;
+	HASH_ITER (hh, s->opens, o, next) {
+		if (!o->lost) {
+			TABLE_DROP(s->opens, o);
+		}
 	}
 }
 

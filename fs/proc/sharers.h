@@ -42,8 +42,9 @@ bool sharers_can_be_compared(void);
 /* Begins a search among the processes that exist now: those that a holder starts to clean up are
  * left alone. `dead_mount`: the files are on a mount that is gone. */
 struct sharers *sharers_new(bool dead_mount);
-/* Before the first step: the search is among the processes that exist now, instead. */
-void sharers_list_processes(struct sharers *s);
+/* Before the first step: the search is among the processes that exist now, instead, and forgets the
+ * opens that are not lost. */
+void sharers_renew(struct sharers *s);
 void sharers_free(struct sharers *s);
 /* Call this for all open files of the mount, before each loss. `inos`: the numbers that the kernel
  * may have for the file; 0: none. */

@@ -679,6 +679,96 @@ static void a_lock_that_is_younger_than_a_search_is_found(void **state)
 	assert_int_equal(signaller_end(&s), ARRAY_SIZE(families) * ARRAY_SIZE(families[0].tasks));
 }
 
+/* Families open two locks, wait, get them, lose them and end, in a random order. As in a mount, an
+ * open gets the id of an ended one. No search begins meanwhile, so all losses share one. */
+struct losses {
+	struct fixture *f;
+	struct signaller signaller;
+	int files[2];
+	struct {
+		struct family family;
+		uint32_t slot; /* 0: it has ended */
+		bool lost;
+		size_t n_found;
+	} by_id[4];
+};
+
+static void losses_step(struct losses *t, size_t id, unsigned choice)
+{
+	struct family *family = &t->by_id[id].family;
+	uint32_t *slot = &t->by_id[id].slot;
+
+	if (*slot == 0) {
+		const uint64_t before = family->open.opened_at;
+
+		while (task_clock() == before) { /* an id and a time name one open */
+			(void)usleep(1000);
+		}
+		family_start(family, reopen(t->files[choice % 2], O_RDWR));
+		family->open.id = id;
+		*slot = holders_set_open(t->f->table, 0, &family->open, family->inos);
+		t->by_id[id].lost = false;
+		t->by_id[id].n_found = 0;
+	} else if (t->by_id[id].lost || choice % 3 == 0) {
+		family_has_no_signal(family);
+		holders_remove(t->f->table, slot);
+	} else {
+		family->open.holds = t->by_id[id].lost = true;
+		(void)holders_set_open(t->f->table, *slot, &family->open, family->inos);
+		sharers_lose(signaller_search(&t->signaller, false), id);
+		t->by_id[id].n_found = signaller_send(&t->signaller, &family->tasks[0]);
+		signaller_end_turn();
+	}
+}
+
+static void losses_check(struct losses *t, unsigned seed)
+{
+	size_t n_wrong = 0;
+
+	for (uint32_t pid; signaller_next(&t->signaller, &pid);) {
+		for (size_t id = 0; id < ARRAY_SIZE(t->by_id); id++) {
+			const struct family *family = &t->by_id[id].family;
+
+			for (size_t i = 0; i < ARRAY_SIZE(family->tasks); i++) {
+				t->by_id[id].n_found += pid != 0 && pid == family->tasks[i].pid;
+			}
+		}
+	}
+	for (size_t id = 0; id < ARRAY_SIZE(t->by_id); id++) {
+		struct family *family = &t->by_id[id].family;
+		const size_t n_lost = t->by_id[id].lost ? ARRAY_SIZE(family->tasks) : 0;
+
+		if (t->by_id[id].slot != 0) {
+			family_has_no_signal(family);
+			holders_remove(t->f->table, &t->by_id[id].slot);
+			n_wrong += t->by_id[id].n_found != n_lost;
+		}
+	}
+	(void)signaller_end(&t->signaller);
+	if (n_wrong > 0) {
+		fail_msg("seed %u: the search is wrong about %zu families", seed, n_wrong);
+	}
+}
+
+static void losses_that_share_a_search_reach_their_processes_and_no_others(void **state)
+{
+	const int files[2] = {new_file(), new_file()};
+
+	need_kcmp();
+	for (unsigned seed = 1; seed <= 120; seed++) {
+		struct losses t = {.f = *state, .files = {files[0], files[1]}};
+		unsigned random = seed;
+
+		t.signaller = (struct signaller){.signo = SIGCONT, .journal = t.f->journal};
+		for (unsigned i = 0; i < 24; i++) {
+			const unsigned choice = (unsigned)rand_r(&random) >> 8;
+
+			losses_step(&t, choice % 4, choice / 4);
+		}
+		losses_check(&t, seed);
+	}
+}
+
 static void count_ends(void *ctx, enum trace_level level, const char *event, const char *kv)
 {
 	(void)level;
@@ -794,6 +884,9 @@ int main(int argc, char **argv)
 		cmocka_unit_test(a_loss_during_a_search_is_signalled_anew),
 		cmocka_unit_test_setup_teardown(
 			a_lock_that_is_younger_than_a_search_is_found, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+			losses_that_share_a_search_reach_their_processes_and_no_others, setup,
+			teardown),
 	};
 
 	test_pid = getpid();
