@@ -278,6 +278,8 @@ class Faults(HangFaults, RedisFaults):
         self.harm(self.cluster.machines, DAEMON, SESSION)
         if self.run.mix.has_redis or self.random.random() < 0.3:  # Redis must not change after the backup
             self.cluster.kill_all()
+            for server in self.cluster.servers:  # a killed process leaves its namespace before it loses its locks
+                command("flock", "--timeout", 60, server.data / "lock", "true")
             _, backup = max(server.back_up("--dir", server.data) for server in self.cluster.servers)
         else:
             _, backup = m.back_up()
