@@ -302,7 +302,8 @@ has_completed() { [ "$(completed)" -ge "$1" ]; } # COUNT
 
 completes_one_more() { ctl_on c1 queue push counted job && ctl_on c1 queue pop counted >>"$work/popped" && has_completed 1001; }
 
-# Each server starts from a snapshot, and so counts from 0.
+# Each server starts from a snapshot, and so counts from 0. No earlier case may restart a server: the client would move back to
+# it some seconds later, and miss the jobs in between.
 the_counters_of_a_client_outlast_its_server() {
 	local node
 	seq 1000 >"$(queue c1 counted)"
@@ -436,8 +437,8 @@ run_cases \
 	a_periodic_job_that_fails_or_stays_away \
 	a_disk_that_fills_and_fails_a_backup \
 	a_backup_that_fails_at_its_destination \
-	all_nodes_keep_the_time_of_the_last_backup \
 	the_counters_of_a_client_outlast_its_server \
+	all_nodes_keep_the_time_of_the_last_backup \
 	the_same_client_outside_the_namespace \
 	a_client_without_a_server \
 	a_client_that_is_gone \
