@@ -753,9 +753,11 @@ static void losses_check(struct losses *t, unsigned seed)
 static void losses_that_share_a_search_reach_their_processes_and_no_others(void **state)
 {
 	const int files[2] = {new_file(), new_file()};
+	const char *wanted = getenv("GUARD_SEEDS");
+	const unsigned long seeds = wanted != NULL ? strtoul(wanted, NULL, 10) : 120;
 
 	need_kcmp();
-	for (unsigned seed = 1; seed <= 120; seed++) {
+	for (unsigned seed = 1; seed <= seeds; seed++) {
 		struct losses t = {.f = *state, .files = {files[0], files[1]}};
 		unsigned random = seed;
 
