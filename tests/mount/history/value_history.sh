@@ -85,6 +85,7 @@ the_undo_of_the_guide_works_in_a_full_history() {
 			ctl put "$block/$i" bad
 		done
 		run_undo "$block" "$block" "$at"
+		sync "$(value 1 "$block")"/* # only a stored write makes an entry
 		are_equal "$work/$block" "$(value 2 "$block")"
 		fails_with 'No data available' ls "$(past 1 "$at" "$block")"
 	done
