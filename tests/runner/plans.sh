@@ -63,7 +63,14 @@ plan_release() {
 	plan_on_clients
 }
 
-plan_on_clients() { printf "${builds[0]//%/%%} %s clients\n" tests/mount/{cache,queues,locks,programs}/*.sh; }
+# Three tests are about servers only. On clients they skip all cases, and so could never pass.
+plan_on_clients() {
+	local file
+
+	for file in tests/mount/{cache,queues,locks,programs}/*.sh; do
+		is_listed "cache_no_lease queue_backlog queue_repair" "$file" || echo "${builds[0]} $file clients"
+	done
+}
 
 # plan_named NAME: a test that is asked for by name runs on every build.
 plan_named() {
