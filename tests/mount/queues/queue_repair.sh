@@ -227,7 +227,7 @@ a_node_starts_without_its_files_and_gets_them_back() {
 }
 
 a_running_node_makes_its_directory_again() {
-	rm -r "$(dir_of 2)/backlog"
+	wait_until "$PATIENCE" rm -r "$(dir_of 2)/backlog" # the node may notice a missing file, and put it back meanwhile
 	has_backlog "$(queue 2 jobs@peek)" "$LINES_AT_FIRST"
 	wait_until "$PATIENCE" has_no_damage "$(mnt 2)"
 	[ "$(kib_in "$(dir_of 2)/backlog")" -gt $((MIB * 1024 / 2)) ]
