@@ -86,12 +86,19 @@ def a_path_descriptor_outlives_its_name():
 
 
 def descriptors_that_stay_open_read_whole_values():
-    """Each value is one digit, repeated. The descriptors are opened before it changes, and use the page cache."""
+    """Each value is one digit, repeated. The descriptors are opened before it changes, and use the page cache.
+
+    Each thread opens its own, because coordd waits only for readers that it has heard of (decision 0014).
+    """
 
     def value(digit):
         return b"%d" % digit * (1 + digit * 400)
 
-    def read_until_done(fd):
+    def read_until_done():
+        try:
+            fd = os.open(here("resized"), os.O_RDONLY)
+        finally:
+            opened.wait()
         while not done.is_set():
             began = time.monotonic()
             got = os.pread(fd, 5000, 0)
@@ -101,13 +108,13 @@ def descriptors_that_stay_open_read_whole_values():
             assert got[:1].isdigit() and got == value(int(got[:1])), (len(got), set(got))
         os.close(fd)
 
-    done = threading.Event()
+    done, opened = threading.Event(), threading.Barrier(4)
     write(there("resized"), value(0))
-    fds = [os.open(here("resized"), os.O_RDONLY) for _ in range(3)]
     writes, empty_reads = [], []
     with concurrent.futures.ThreadPoolExecutor() as pool:
-        readers = [pool.submit(read_until_done, fd) for fd in fds]
+        readers = [pool.submit(read_until_done) for _ in range(opened.parties - 1)]
         try:
+            opened.wait()
             for i in range(5 * ROUNDS):
                 began = time.monotonic()
                 write(there("resized"), value(i * 7 % 10))
