@@ -177,7 +177,8 @@ def unless_it_waits(mode):
 
 def hold():
     """Take a lock beside the files, which no other process wants."""
-    fds["lock"] = os.open(lock_file, os.O_RDWR | os.O_CREAT)
+    if "lock" not in fds:  # a minimised run may have lost the release
+        fds["lock"] = os.open(lock_file, os.O_RDWR | os.O_CREAT)
     fcntl.flock(fds["lock"], fcntl.LOCK_EX)
     return "locked"
 
