@@ -22,6 +22,7 @@ class Difference:
     position: int  # of the descriptor, before the call
     versions: list  # see Reader; empty unless another node has emptied the value
     has_new_lock: bool  # see Reader
+    was_kept: bool  # see History
     is_under_lock: bool  # see History
 
 
@@ -39,8 +40,8 @@ def reader_finishes_its_version(d):
 
 
 def kept_version_is_another_inode(d):
-    """While a reader keeps its version, the name may show another inode number, as after mv(1)."""
-    return d.call == "is_named" and d.got is False and bool(d.versions)
+    """While a reader keeps its version, the name may show another inode number on its node, as after mv(1)."""
+    return d.call == "is_named" and d.got is False and d.was_kept
 
 
 def position_after_append_needs_a_lock(d):
@@ -96,6 +97,7 @@ class History:
         self.local, self.processes, self.mounts = local, processes, mounts
         self.description = {}  # by descriptor: the name of the descriptor that open(2) has returned
         self.readers = {}  # by process and description
+        self.kept = set()  # (mount, inode): another node has emptied the file under a reader of that mount
         self.under_lock = set()  # processes that hold a lock, and since whose grant no other node has written
 
     def reader(self, process, fd):
@@ -133,6 +135,8 @@ class History:
                 reader.later += [content for content in contents if isinstance(content, bytes)]
                 if empties and self.are_apart(process, other):
                     reader.versions, reader.later, reader.is_emptied = reader.versions + reader.later, [], True
+                    if reader.versions:
+                        self.kept.add((other % self.mounts, inode))
 
     def after(self, want, process, call, *arguments):
         if call == "dup":
@@ -167,5 +171,6 @@ class History:
             position=position,
             versions=reader.versions if reader and reader.is_emptied else [],
             has_new_lock=bool(reader and reader.has_new_lock),
+            was_kept=(process % self.mounts, self.processes[process].call("inode", fd)) in self.kept,
             is_under_lock=process in self.under_lock,
         )
