@@ -87,7 +87,7 @@ class Reader:
     versions: list = dataclasses.field(default_factory=list)
     later: list = dataclasses.field(default_factory=list)
     is_emptied: bool = False  # by another node
-    has_new_lock: bool = False  # the holder of a lock gets the present bytes
+    has_new_lock: bool = False  # its next read gets the present bytes
 
 
 class History:
@@ -143,9 +143,13 @@ class History:
             self.description[arguments[1]] = self.description.get(arguments[0], arguments[0])
         elif (call in READS and isinstance(want, bytes)) or (call == "open" and "RDONLY" in arguments[2]):
             reader = self.reader(process, arguments[0])
-            if reader is None or not reader.is_emptied:
+            # A call that gets no bytes, or gets them from pages, may leave the descriptor in its former version.
+            has_read = call in ("read", "pread") and len(want) > 0
+            if reader is None or (has_read and (reader.has_new_lock or not reader.is_emptied)):
                 key = process, self.description.get(arguments[0], arguments[0])
                 self.readers[key] = Reader(self.processes[process].call("inode", arguments[0]))
+            else:
+                reader.has_new_lock = False
         elif call in LOCKS and want == "locked":
             self.under_lock.add(process)
             self.set_new_lock(process, True)
