@@ -38,25 +38,6 @@ struct start_socket {
 
 /* --- the thread ----------------------------------------------------------------------------- */
 
-/* 0: unknown. */
-static uint32_t parent_of(uint32_t pid)
-{
-	FILE *f = fopen(FORMAT(32, "/proc/%" PRIu32 "/status", pid), "re");
-	static const char field[] = "PPid:";
-	uint32_t parent = 0;
-	char line[256];
-
-	while (f != NULL && parent == 0 && fgets(line, sizeof line, f) != NULL) {
-		if (strncmp(line, field, strlen(field)) == 0) {
-			parent = (uint32_t)strtoul(line + strlen(field), NULL, 10);
-		}
-	}
-	if (f != NULL) {
-		(void)fclose(f); /* only read from */
-	}
-	return parent;
-}
-
 /* coordctl itself makes the first renewal, and its child, the keeper, all later ones. */
 static struct inherited_supervisor *find_peer(const struct start_socket *s, int fd)
 {
@@ -71,7 +52,7 @@ static struct inherited_supervisor *find_peer(const struct start_socket *s, int 
 	pid = (uint32_t)peer.pid;
 	found = TABLE_FIND(s->supervisors, pid);
 	if (found == NULL) {
-		pid = parent_of(pid);
+		pid = s->o.parent_of(pid);
 		found = TABLE_FIND(s->supervisors, pid);
 	}
 	return found;

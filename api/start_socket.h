@@ -26,6 +26,7 @@ struct start_socket_options {
 	/* By clock_boot_ms(); 0: the lease is lost. Is called in the thread. */
 	uint64_t (*lease_end_ms)(void *ctx);
 	void *ctx;
+	uint32_t (*parent_of)(uint32_t pid); /* 0: unknown. Is called in the thread */
 };
 
 /* If the socket or its thread cannot be made, the start just has to be fast enough. */

@@ -52,6 +52,7 @@
 #include "fs/takeover/guard.h"
 #include "fs/takeover/keeper.h"
 #include "fs/takeover/parent.h"
+#include "fs/takeover/signaller.h"
 
 /* A clean end takes a commit and an election; without a majority it must end all the same. */
 #define SHUTDOWN_MAX_MS 3000
@@ -352,6 +353,7 @@ static void open_start_socket(struct daemon *d)
 		.journal = inheritance_api_journal(&d->inherited),
 		.paused_ms = journal_head(d->inherited.journal)->paused_ms,
 		.lease_end_ms = inheritance_lease_end_ms,
+		.parent_of = task_parent,
 		.ctx = &d->inherited,
 	});
 }

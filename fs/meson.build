@@ -90,6 +90,8 @@ fs_sources = files(
   'proc/children.c',
   'proc/command.c',
   'proc/connector.c',
+  'proc/descriptors.c',
+  'proc/door.c',
   'proc/exits.c',
   'proc/files.c',
   'proc/inode_filter.c',

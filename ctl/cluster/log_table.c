@@ -138,6 +138,17 @@ const struct log_row log_rows[] = {
 		"not be brought up to date. It may copy old bytes, or append at an old offset",
 		"make the program open the value after it has taken the lock",
 		.see = "reference/programs.md#programs-that-copy-or-map-values"},
+	{"fs.not_searched", "warning",
+		"a lock was lost, and the open files of some processes could not be read in time. "
+		"If one of them has inherited the lock, it has got no signal. pid= is the last one",
+		"check whether that process runs beside the next holder. Free the file system for "
+		"which it waits, or raise the limit of coordd for processes",
+		.see = "reference/limits.md#when-the-signal-for-a-lost-lock-is-late"},
+	{"fs.not_signalled", "warning",
+		"the signal for a lost lock could not be sent to some processes, which may run "
+		"beside the next holder. pid= is the last one",
+		"end that process. Run coordd as root, where it sees all programs in /proc",
+		.see = "reference/limits.md#when-the-signal-for-a-lost-lock-is-late"},
 	{"fs.queue_lost", "warning",
 		"a file of a queue was closed with a last line that has no newline, and the push "
 		"of that line has failed: see status=",

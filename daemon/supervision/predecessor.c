@@ -13,6 +13,7 @@
 #include "daemon/supervision/old_release.h"
 #include "daemon/supervision/stuck_mount.h"
 #include "fs/fs.h"
+#include "fs/proc/door.h"
 #include "fs/takeover/guard.h"
 #include "fs/takeover/keeper.h"
 #include "fs/takeover/socket.h"
@@ -170,6 +171,8 @@ int inheritance_find(struct inheritance *i, const struct options *o)
 	} else if ((rc = create_journal(i, o, origin)) < 0) {
 		return rc;
 	}
+	journal_head(i->journal)->hang.looked_at = 0;
+	proc_note_looks_in(&journal_head(i->journal)->hang.looked_at);
 	i->fuse_fd = fds.mount;
 	p->takeover = can_take_over(i, o);
 	if (!p->takeover) {
@@ -262,6 +265,7 @@ void inheritance_close(struct inheritance *i)
 	}
 	release(i);
 	holders_free(TAKE(i->holders));
+	proc_note_looks_in(NULL);
 	journal_close(TAKE(i->journal));
 	free(TAKE(i->dir));
 }

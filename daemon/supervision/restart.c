@@ -16,6 +16,7 @@
 #include "daemon/net/listen.h"
 #include "daemon/net/peers/tls.h"
 #include "fs/takeover/journal.h"
+#include "fs/proc/timed_call.h"
 #include "fs/takeover/parent.h"
 #include "include/coordfs/clock.h"
 
@@ -204,6 +205,7 @@ static void replace_process(struct restart *r, int fd)
 	/* A signal that comes while nobody handles it would end the process. */
 	block_signals(true);
 	(void)fflush(stderr);
+	timed_call_stop();
 	parent_report(PARENT_STARTS);
 	(void)fcntl(parent_fd(), F_SETFD, 0); /* these two fail if there is no supervisor */
 	(void)execv(r->program, r->o.argv);

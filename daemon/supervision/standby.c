@@ -12,6 +12,7 @@
 #include "daemon/supervision/journal_file.h"
 #include "fs/proc/task.h"
 #include "fs/takeover/guard.h"
+#include "fs/takeover/signaller.h"
 
 static bool is_open(const struct standby *s, const struct stat *file)
 {
@@ -35,6 +36,7 @@ static void signal_holders(struct standby *s)
 	if (n > 0) {
 		TRACE(&s->trace, TRACE_WARN, "guard.stood_in", "dir=%s holders=%zu", s->dir, n);
 	}
+	signaller_log_misses(s->journal, &s->trace);
 }
 
 static void follow(struct standby *s)

@@ -190,7 +190,7 @@ bool notifier_record_lives(const struct notifier_record *r)
 
 bool notifier_record_is_own(const struct notifier_record *r)
 {
-	return proc_parent(r->process.pid) == (uint32_t)getpid();
+	return task_parent(r->process.pid) == (uint32_t)getpid();
 }
 
 /* --- the thread ------------------------------------------------------------------------------- */

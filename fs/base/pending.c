@@ -10,11 +10,38 @@
 
 #include "include/coordfs/clock.h"
 #include "include/coordfs/util.h"
+#include "fs/proc/door.h"
+
+/* The caller of these requests sleeps until the answer, and no execve(2) of its process can close
+ * files before that. A FLUSH may come from that execve(2), and a READ or WRITE may be asynchronous.
+ */
+static bool holds_caller(uint32_t opcode)
+{
+	switch (opcode) {
+	case FUSE_LOOKUP:
+	case FUSE_GETATTR:
+	case FUSE_READLINK:
+	case FUSE_OPEN:
+	case FUSE_OPENDIR:
+	case FUSE_CREATE:
+	case FUSE_MKNOD:
+	case FUSE_MKDIR:
+	case FUSE_LINK:
+	case FUSE_RENAME:
+	case FUSE_RENAME2:
+	case FUSE_SETLK:
+	case FUSE_SETLKW:
+		return true;
+	default:
+		return false;
+	}
+}
 
 void pending_begin(struct pending_requests *l, const struct fuse_buf *buf)
 {
 	l->request = buf->mem;
 	l->now = l->request->unique;
+	proc_set_caller(holds_caller(l->request->opcode) ? l->request->pid : 0);
 	if (l->request->opcode == FUSE_SETATTR && buf->size <= sizeof(l->setattr)) {
 		l->request = memcpy(l->setattr, buf->mem, buf->size);
 	}
@@ -67,6 +94,7 @@ const struct pending_request *pending_end(struct pending_requests *l, const stru
 	}
 	l->now = 0;
 	l->since_ms = 0;
+	proc_set_caller(0);
 	return a;
 }
 
@@ -76,6 +104,7 @@ void pending_answered(struct pending_requests *l, uint64_t unique)
 
 	if (unique == l->now) {
 		l->now = 0;
+		proc_set_caller(0);
 		return;
 	}
 	a = TABLE_FIND(l->waiting, unique);

@@ -238,7 +238,7 @@ struct cached_confirmation {
 
 /* The search for killed threads that wait behind a request: see killed.c. */
 struct cached_killed {
-	long cursor;                   /* of killed_next() */
+	struct killed_cursor cursor;
 	struct killed_process process; /* its threads are yet to be checked, */
 	uint64_t found_ms;             /* since this uv_now() */
 	struct cached_looker *lookers; /* uthash; owned */

@@ -152,7 +152,7 @@ static bool is_traceable(const struct cached_op *op)
 		guess_count(GUESS_USER_IS_TRACEABLE);
 		return true;
 	}
-	if (task_call_of(cached_op_tid(op)).kind == TASK_CALL_UNKNOWN) {
+	if (task_call_kind_of(cached_op_tid(op)) == TASK_CALL_UNKNOWN) {
 		return false;
 	}
 	*known = uid;

@@ -72,7 +72,7 @@ static const struct core_data *told_bytes(
  * sleep. TASK_CALL_RUNNING: the thread has only started read-ahead, and has gone on. */
 static enum status page_call(struct cached_op *op, enum task_call_kind *ret_kind)
 {
-	*ret_kind = task_page_call(cached_op_tid(op));
+	*ret_kind = task_call_kind_of(cached_op_tid(op));
 	if (*ret_kind == TASK_CALL_RUNNING &&
 		!caller_has_run(cached_op_tid(op), &op->read.cpu_ns)) {
 		op->sleeps_ms = 1;

@@ -76,7 +76,7 @@ static bool is_seek(const struct cached_op *op)
 {
 	return op->kind == CACHED_GETATTR && op->h != NULL &&
 	       (!op->h->pages || (op->show.looks > 0 &&
-					 task_call_of(cached_op_tid(op)).kind == TASK_CALL_SEEK));
+					 task_call_kind_of(cached_op_tid(op)) == TASK_CALL_SEEK));
 }
 
 /* A holder's open(2) may be followed by sendfile(2). So may fstat(2), but the kernel makes the same

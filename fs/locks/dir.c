@@ -126,7 +126,7 @@ static bool needs_majority(struct fs *fs, fuse_req_t req, struct core_name name)
 		return false;
 	}
 	/* The thread may not have been asleep yet when may_lag() looked at its flags. */
-	if (task_call_of(tid).kind == TASK_CALL_OTHER && (task_open_flags(tid) & O_CREAT) == 0) {
+	if (task_call_kind_of(tid) == TASK_CALL_OTHER && (task_open_flags(tid) & O_CREAT) == 0) {
 		return true;
 	}
 	guess_count(GUESS_LOCK_LOOKUP_MAY_OPEN);

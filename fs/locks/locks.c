@@ -16,8 +16,10 @@
 #include "fs/locks/names.h"
 #include "fs/locks/op.h"
 #include "fs/locks/record.h"
+#include "fs/proc/door.h"
 #include "fs/proc/sharers.h"
 #include "fs/proc/task.h"
+#include "fs/proc/timed_call.h"
 
 /* --- lost ----------------------------------------------------------------------------------- */
 
@@ -218,10 +220,11 @@ void fs_locks_open(struct fs *fs, struct core_listener *l)
 	s->losses.signaller.signo = fs->o.lost_signal;
 	s->losses.signaller.journal = fs->o.journal;
 	fs->lock_state = s;
+	timed_call_start();
 	if (fs->o.lost_signal != 0 && !sharers_can_be_found()) {
 		core_kernel_lacks(fs->o.core, PROBLEM_NO_DESCENDANTS);
 	}
-	if (fs->o.lost_signal != 0 && !sharers_can_be_compared()) {
+	if (fs->o.lost_signal != 0 && !proc_can_compare_opens()) {
 		TRACE(&fs->o.trace, TRACE_WARN, "fs.no_kcmp", "text=\"%s\"",
 			"the signal of a lost lock can miss a command, or reach one that waits");
 	}

@@ -167,6 +167,7 @@ bool lost_signal_go_on(struct fs *fs)
 	signaller_end_turn();
 	if (!more && s->journal != NULL) {
 		warn_if_slow(fs, journal_head(s->journal));
+		signaller_log_misses(s->journal, &fs->o.trace); /* this turn may be the last */
 	}
 	return more;
 }

@@ -1,8 +1,7 @@
 /*
  * blocked.c - finds the threads that cannot go on because another one is blocked.
  *
- * Other processes than the asker's are looked at on another thread (timed_call.h), as a parent may
- * be in an execve(2).
+ * The inspector makes the looks (timed_call.h), as a parent may be in an execve(2).
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -96,7 +95,7 @@ static bool is_held_up(const struct proc_stat *parent, uint32_t child, bool *ret
 }
 
 struct blocked_look {
-	struct proc_stat asker;
+	struct core_task asker;
 	struct core_blocked tasks[CORE_BLOCKED_MAX];
 	size_t count;
 };
@@ -107,9 +106,12 @@ struct blocked_look {
 static void look_blocked(void *arg)
 {
 	struct blocked_look *b = arg;
-	struct proc_stat st = b->asker;
-	bool alone = !has_other_children(st.task.pid, 0);
+	bool alone = !has_other_children(b->asker.pid, 0);
+	struct proc_stat st;
 
+	if (!proc_read_stat(b->asker.pid, &st) || !task_same(&st.task, &b->asker)) {
+		return;
+	}
 	while (st.threads == 1 && b->count < CORE_BLOCKED_MAX) {
 		uint32_t child = st.task.pid;
 
@@ -122,18 +124,24 @@ static void look_blocked(void *arg)
 	}
 }
 
-/* The asker waits for our answer, so its own file can be read here. Ten thousand threads of one
- * process may wait, and the other thread may have to wait for a processor each time. */
+static bool has_one_thread(uint32_t pid)
+{
+	char status[8192];
+
+	return proc_read(pid, "status", status, sizeof(status)) > 0 &&
+	       strstr(status, "\nThreads:\t1\n") != NULL;
+}
+
+/* Ten thousand threads of one process may wait, and the inspector may have to wait for a processor
+ * each time. So they are ruled out first. */
 size_t task_blocked(const struct core_task *asker, struct core_blocked *ret_tasks)
 {
-	struct blocked_look b = {.count = 0};
+	struct blocked_look b = {.asker = *asker};
 
-	if (asker->pid == 0 || asker->start == 0 || !proc_read_stat(asker->pid, &b.asker) ||
-		b.asker.task.start != asker->start || b.asker.threads != 1) {
+	if (asker->pid == 0 || asker->start == 0 || !has_one_thread(asker->pid) ||
+		!timed_call(look_blocked, &b, sizeof(b))) {
 		return 0;
 	}
-	if (timed_call(look_blocked, &b, sizeof(b))) {
-		memcpy(ret_tasks, b.tasks, b.count * sizeof(*ret_tasks));
-	}
+	memcpy(ret_tasks, b.tasks, b.count * sizeof(*ret_tasks));
 	return b.count;
 }

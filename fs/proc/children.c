@@ -3,21 +3,26 @@
  */
 #include "fs/proc/children.h"
 
-#include <dirent.h>
-#include <stdio.h>
+#include <inttypes.h>
 
-#include "common/files.h"
-#include "include/coordfs/util.h"
-#include "fs/proc/proc.h"
+#include "common/format.h"
+#include "fs/proc/door.h"
 
 #define PROCESSES_MAX 16384u /* of a list: limits how long the loop waits; arbitrary */
+#define ID_BYTES 8           /* with its blank */
 
-static void add_children_of_thread(struct children *list, uint32_t pid, const char *tid)
+/* A text that was cut may end in a part of an id, which then lacks its blank. */
+static void add_children_of_thread(struct children *list, uint32_t pid, uint32_t tid, char *text)
 {
-	CLEANUP(fclosep) FILE *file = fopen(PROC_PATH(pid, "task/%.16s/children", tid), "re");
-	uint32_t child;
+	char *end;
 
-	while (file != NULL && list->n < PROCESSES_MAX && fscanf(file, "%" SCNu32, &child) == 1) {
+	if (proc_read(pid, FORMAT(32, "task/%" PRIu32 "/children", tid), text,
+		    PROCESSES_MAX * ID_BYTES) <= 0) {
+		return;
+	}
+	for (uint32_t child = (uint32_t)strtoul(text, &end, 10);
+		child != 0 && *end == ' ' && list->n < PROCESSES_MAX;
+		child = (uint32_t)strtoul(end, &end, 10)) {
 		GROW(list->all, list->room, list->n + 1);
 		list->all[list->n++] = (struct child){child, pid};
 	}
@@ -25,12 +30,12 @@ static void add_children_of_thread(struct children *list, uint32_t pid, const ch
 
 void children_add(struct children *list, uint32_t pid)
 {
-	CLEANUP(closedirp) DIR *threads = opendir(PROC_PATH(pid, "%s", "task"));
-	const struct dirent *entry;
+	static char text[PROCESSES_MAX * ID_BYTES];
+	struct proc_list threads = {.pid = pid};
 
-	while (threads != NULL && (entry = readdir(threads)) != NULL) {
-		if (entry->d_name[0] != '.') {
-			add_children_of_thread(list, pid, entry->d_name);
+	while (pid != PROC_ALL && proc_list_next(&threads)) {
+		for (size_t i = 0; i < threads.n; i++) {
+			add_children_of_thread(list, pid, threads.ids[i], text);
 		}
 	}
 }

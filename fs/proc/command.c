@@ -5,7 +5,7 @@
  * SIGKILL cannot fork any more. So the command is over when the tree has no new process. A walk
  * can miss one whose parent ends just then, so two walks in a row must find none.
  *
- * The walk reads only `status`, `children` and `uid_map`, which /proc shows at any time (task.c).
+ * The walk reads only `status`, `children` and `uid_map`, which /proc shows at any time (door.h).
  */
 #include "fs/proc/command.h"
 
@@ -104,19 +104,26 @@ static bool may_kill(const struct killing *k, uint32_t pid, const struct identit
 	       (have_same_users(k->keeper, (uint32_t)getpid()) || have_same_users(k->keeper, pid));
 }
 
-/* Kill the process if that is allowed. The descriptor pins it, so the signal reaches the process
- * whose identity was read, or none. false: the pid is no longer that of the child. */
+/* A pidfd pins the process, so the signal reaches the one whose identity was read, or none. Without
+ * a free descriptor, the pid has to do. */
+static bool send_kill(int pidfd, uint32_t pid)
+{
+	return pidfd >= 0 ? syscall(SYS_pidfd_send_signal, pidfd, SIGKILL, NULL, 0) == 0
+			  : kill((pid_t)pid, SIGKILL) == 0;
+}
+
+/* Kill the process if that is allowed. false: the pid is no longer that of the child. */
 static bool kill_child(struct killing *k, struct child c)
 {
 	CLEANUP(closep) int pidfd = (int)syscall(SYS_pidfd_open, c.pid, 0);
 	struct identity is;
 
-	if (pidfd < 0 || !read_identity(c.pid, &is) ||
+	if ((pidfd < 0 && errno == ESRCH) || !read_identity(c.pid, &is) ||
 		(is.parent != c.parent && is.parent != k->keeper)) {
 		return false;
 	}
 	if (!is.is_zombie && may_kill(k, c.pid, &is) && c.pid != (uint32_t)getpid() &&
-		syscall(SYS_pidfd_send_signal, pidfd, SIGKILL, NULL, 0) == 0) {
+		send_kill(pidfd, c.pid)) {
 		(void)TABLE_GET(k->killed, pid, c.pid);
 	}
 	return true;

@@ -17,7 +17,6 @@
 #include "include/coordfs/util.h"
 #include "fs/proc/connector.h"
 #include "fs/proc/proc.h"
-#include "fs/proc/timed_call.h"
 
 #define BUCKETS 256 /* for some thousand watches */
 
@@ -128,24 +127,12 @@ static void expect_events(struct exit_watch *w, uint32_t tid)
 
 /* --- /proc ---------------------------------------------------------------------------------- */
 
-struct end_call {
-	uint32_t pid;
-	enum task_end end;
-};
-
-static void read_end(void *arg)
-{
-	struct end_call *call = arg;
-
-	call->end = proc_read_end(call->pid, "stat", TASK_GOES_ON);
-}
-
 /* TASK_GOES_ON: the process has not begun to exit, or has been reaped. */
 static enum task_end end_in_proc(const struct exit_watch *w)
 {
-	struct end_call call = {.pid = w->pid};
+	enum task_end end = TASK_GOES_ON;
 
-	if (!timed_call(read_end, &call, sizeof(call))) {
+	if (!proc_read_end(w->pid, "stat", &end)) {
 		/* The process is in an execve(2), or this machine is busy. */
 		return proc_has_ended(w->pidfd) ? TASK_ENDS : TASK_GOES_ON;
 	}
@@ -153,7 +140,7 @@ static enum task_end end_in_proc(const struct exit_watch *w)
 	if (syscall(SYS_pidfd_send_signal, w->pidfd, 0, NULL, 0) < 0 && errno == ESRCH) {
 		return TASK_GOES_ON;
 	}
-	return call.end;
+	return end;
 }
 
 /* --- watches -------------------------------------------------------------------------------- */

@@ -1,8 +1,8 @@
 /*
  * inode_filter.h - rules out the processes that have no descriptor with one of some inode numbers.
  *
- * statx(2) of a link in /proc/PID/fd takes half of the time of reading its `fdinfo`, but may block.
- * So it runs under a time limit, for a batch of processes. After a timeout, nobody is ruled out.
+ * statx(2) of a link in /proc/PID/fd takes half of the time of reading its `fdinfo`, and one call
+ * of the inspector covers a batch of processes. A process at which it times out is not ruled out.
  */
 #ifndef COORDFS_FS_INODE_FILTER_H
 #define COORDFS_FS_INODE_FILTER_H
@@ -19,8 +19,7 @@ struct inode_filter {
 	bool wanted[INODE_FILTER_BUCKETS];
 	uint32_t pids[INODE_FILTER_BATCH];
 	bool may_have[INODE_FILTER_BATCH];
-	size_t n, next;
-	bool timed_out;
+	size_t n, n_done, next;
 };
 
 void inode_filter_add(struct inode_filter *f, uint64_t ino);

@@ -3,7 +3,6 @@
  */
 #include "fs/proc/killed.h"
 
-#include <dirent.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,12 +10,11 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "common/files.h"
 #include "include/coordfs/util.h"
+#include "fs/proc/descriptors.h"
 #include "fs/proc/proc.h"
 #include "fs/proc/timed_call.h"
 
-#define SCANNED_MAX 256 /* processes in one turn of the loop: a few milliseconds */
 #define STATUS_BYTES 4096
 
 static const struct {
@@ -100,7 +98,7 @@ static bool read_file(struct killed_thread *t, unsigned fd)
 {
 	struct proc_file file;
 
-	if (!proc_read_file(t->tid, FORMAT(16, "%u", fd), &file)) {
+	if (!descriptors_read(t->tid, fd, &file)) {
 		return false;
 	}
 	t->ino = file.ino;
@@ -163,14 +161,15 @@ static bool read_call(struct killed_thread *t)
 static void look_at_threads(void *arg)
 {
 	struct killed_process *p = arg;
-	CLEANUP(closedirp) DIR *all = opendir(PROC_PATH(p->pid, "task"));
-	const struct dirent *entry;
+	struct proc_list threads = {.pid = p->pid};
 
-	while (all != NULL && p->n < KILLED_THREADS_MAX && (entry = readdir(all)) != NULL) {
-		struct killed_thread t = {.tid = (uint32_t)strtoul(entry->d_name, NULL, 10)};
+	while (p->n < KILLED_THREADS_MAX && proc_list_next(&threads)) {
+		for (size_t i = 0; i < threads.n && p->n < KILLED_THREADS_MAX; i++) {
+			struct killed_thread t = {.tid = threads.ids[i]};
 
-		if (t.tid != 0 && read_sleeps(t.tid, &t.sleeps) && read_call(&t)) {
-			p->threads[p->n++] = t;
+			if (read_sleeps(t.tid, &t.sleeps) && read_call(&t)) {
+				p->threads[p->n++] = t;
+			}
 		}
 	}
 }
@@ -191,23 +190,27 @@ static bool is_killed_and_asleep(uint32_t pid)
 		       strstr(text, "\nShdPnd:\t0000000000000000") == NULL);
 }
 
-bool killed_next(long *cursor, struct killed_process *ret_process)
+/* One list of processes takes a few milliseconds. */
+bool killed_next(struct killed_cursor *cursor, struct killed_process *ret_process)
 {
-	CLEANUP(closedirp) DIR *all = opendir("/proc");
-	const struct dirent *entry = NULL;
+	struct proc_list *list = &cursor->processes;
 	uint32_t found = 0;
 
-	if (all == NULL) {
-		return false;
+	if (cursor->next == list->n) {
+		cursor->next = 0;
+		if (!proc_list_next(list)) {
+			*list = (struct proc_list){.pid = PROC_ALL};
+			(void)proc_list_next(list); /* or it stays empty */
+		}
 	}
-	seekdir(all, *cursor);
-	for (int i = 0; i < SCANNED_MAX && found == 0 && (entry = readdir(all)) != NULL; i++) {
-		const uint32_t pid = (uint32_t)strtoul(entry->d_name, NULL, 10);
+	while (found == 0 && cursor->next < list->n) {
+		const uint32_t pid = list->ids[cursor->next++];
 
-		found = pid != 0 && is_killed_and_asleep(pid) ? pid : 0;
+		found = is_killed_and_asleep(pid) ? pid : 0;
 	}
-	*cursor = entry != NULL ? telldir(all) : 0;
 	*ret_process = (struct killed_process){.pid = found};
-	return found != 0 && timed_call(look_at_threads, ret_process, sizeof(*ret_process)) &&
-	       ret_process->n > 0;
+	if (found != 0 && !timed_call(look_at_threads, ret_process, sizeof(*ret_process))) {
+		ret_process->n = 0;
+	}
+	return ret_process->n > 0;
 }

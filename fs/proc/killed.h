@@ -10,6 +10,8 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "fs/proc/door.h"
+
 /* The calls that can wait for a lock that the kernel has for a file. */
 enum killed_call {
 	KILLED_CHANGES,    /* an open file, or its attributes: `dev` and `ino` */
@@ -35,9 +37,14 @@ struct killed_process {
 	size_t n;
 };
 
+struct killed_cursor {
+	struct proc_list processes;
+	size_t next;
+};
+
 /* Looks at the next few hundred processes for a killed one that has threads asleep in such calls.
- * false: there is none among them. `cursor` is 0 at first, and goes round. */
-bool killed_next(long *cursor, struct killed_process *ret_process);
+ * false: there is none among them. `cursor` has zeros at first, and goes round. */
+bool killed_next(struct killed_cursor *cursor, struct killed_process *ret_process);
 /* Has the thread slept ever since it was found? */
 bool killed_still_sleeps(const struct killed_thread *t);
 

@@ -3,21 +3,17 @@
  */
 #include "fs/proc/other_opens.h"
 
-#include <linux/kcmp.h>
-#include <sys/syscall.h>
-#include <unistd.h>
-
 #include "include/coordfs/util.h"
-#include "fs/proc/children.h"
 #include "fs/proc/timed_call.h"
 
-/* Bounds the comparisons that delay a holder's signal, and those within a process. Arbitrary. */
+/* Bounds the comparisons within a process. Arbitrary. */
 #define FEW 16u
 
 /* A process that has made other opens of the file, or has asked for a lock through them. */
 struct witness {
 	uint32_t pid;
 	size_t n_opens;
+	bool has_asked;
 	const struct file_opens *of; /* borrowed */
 	struct proc_descriptor *fds; /* owned; none if one of them may be the holder's */
 	size_t n_fds, room;
@@ -29,17 +25,11 @@ struct comparison {
 	bool same;
 };
 
-bool sharers_can_be_compared(void)
-{
-	return syscall(SYS_kcmp, getpid(), getpid(), KCMP_VM, 0UL, 0UL) == 0;
-}
-
 static void look_same(void *arg)
 {
 	struct comparison *c = arg;
 
-	c->same = syscall(SYS_kcmp, c->a.pid, c->b.pid, KCMP_FILE, (unsigned long)c->a.fd,
-			  (unsigned long)c->b.fd) == 0;
+	c->same = proc_is_same_open(c->a.pid, c->a.fd, c->b.pid, c->b.fd);
 }
 
 /* kcmp(2) waits for a process that closes files in execve(2). False also if unknown. */
@@ -126,6 +116,15 @@ static void find_unwitnessed(struct file_opens *f)
 	}
 }
 
+/* A holder or its command may have closed its own open, and have only the lost one left. A process
+ * that has asked for a lock through its open is still waiting. */
+static bool may_have_only_lost(const struct file_opens *f, const struct witness *w)
+{
+	const struct known_process *p = TABLE_FIND(f->descendants, w->pid);
+
+	return p != NULL && p->may_have_closed && !w->has_asked;
+}
+
 static void examine(struct file_opens *f)
 {
 	if (f->is_examined) {
@@ -139,13 +138,16 @@ static void examine(struct file_opens *f)
 
 			opener->n_opens++;
 			asker->n_opens += asker != opener;
+			asker->has_asked = true;
 		}
 	}
 	for (struct witness *w = f->witnesses; w != NULL; w = w->hh.next) {
 		w->of = f;
-		(void)proc_each_descriptor(w->pid, add_descriptor, w); /* it never stops */
-		if (w->n_fds > w->n_opens) {
-			w->n_fds = 0; /* it has inherited one */
+		if (w->pid == 0 || may_have_only_lost(f, w)) {
+			continue;
+		}
+		if (!descriptors_search(w->pid, add_descriptor, w) || w->n_fds > w->n_opens) {
+			w->n_fds = 0; /* it may have inherited one */
 		}
 	}
 	find_unwitnessed(f);
@@ -161,17 +163,6 @@ void other_opens_reset(struct file_opens *f)
 	f->unwitnessed = NULL;
 }
 
-/* A command may have closed its own open while coordd hangs, and have only the holder's left. */
-static void dismiss_witnesses(struct file_opens *f, const struct proc_descriptor *of_holder)
-{
-	for (struct witness *w = f->witnesses; w != NULL; w = w->hh.next) {
-		if (witness_has(w, of_holder)) {
-			w->n_fds = 0;
-			find_unwitnessed(f);
-		}
-	}
-}
-
 /* --- descendants ------------------------------------------------------------------------------ */
 
 static bool is_too_old_to_inherit(uint32_t pid, const struct open_file *o)
@@ -182,36 +173,31 @@ static bool is_too_old_to_inherit(uint32_t pid, const struct open_file *o)
 	       task_of_since(pid, o->opened_at - 1, &older) && older.pid != 0;
 }
 
-/* Notes the children that the process has started since the open, and all processes below them. */
-static void note_descendants(struct file_opens *f, uint32_t pid, const struct open_file *lost)
+/* Notes those of `children` that were started since the open, and all processes below them. */
+static void note_descendants(struct file_opens *f, const struct children *children,
+	const struct open_file *lost, bool may_have_closed)
 {
 	struct children list = {0};
 
-	children_add(&list, pid);
-	for (size_t i = 0; i < list.n; i++) {
-		const struct child c = list.all[i];
+	for (size_t i = 0; i < children->n + list.n; i++) {
+		const bool is_child = i < children->n;
+		const uint32_t pid =
+			is_child ? children->all[i].pid : list.all[i - children->n].pid;
 
-		if (TABLE_FIND(f->descendants, c.pid) == NULL &&
-			(c.parent != pid || !is_too_old_to_inherit(c.pid, lost))) {
-			(void)TABLE_NEW(f->descendants, pid, c.pid); /* a set */
-			children_add(&list, c.pid);
+		if (TABLE_FIND(f->descendants, pid) == NULL &&
+			(!is_child || !is_too_old_to_inherit(pid, lost))) {
+			TABLE_NEW(f->descendants, pid, pid)->may_have_closed = may_have_closed;
+			children_add(&list, pid);
 		}
 	}
 	free(list.all);
 }
 
-void other_opens_note_holder(struct file_opens *f, const struct proc_descriptor *d)
+void other_opens_add_holder(struct file_opens *f, const struct known_open *lost, bool is_outdated)
 {
-	const struct open_file *lost = lost_with(f, sharers_access((int)d->file.flags));
-
-	if (lost == NULL || f->n_lost == f->n) {
-		return;
-	}
-	if (f->n <= FEW) {
-		examine(f);
-		dismiss_witnesses(f, d);
-	}
-	note_descendants(f, d->pid, lost); /* a witness may end before the walk */
+	TABLE_GET(f->descendants, pid, lost->holder)->may_have_closed = true; /* at its signal */
+	note_descendants(f, &lost->children, &lost->is, is_outdated);
+	other_opens_reset(f);
 }
 
 /* --- descriptors ------------------------------------------------------------------------------ */
@@ -225,7 +211,7 @@ static bool has_witness(const struct file_opens *f, const struct proc_descriptor
 	if (w == NULL || witness_has(TABLE_FIND(f->witnesses, d->pid), d)) {
 		return w != NULL;
 	}
-	parent = proc_parent(d->pid);
+	parent = task_parent(d->pid);
 	if (witness_has(TABLE_FIND(f->witnesses, parent), d)) {
 		return true;
 	}
@@ -238,6 +224,8 @@ static bool has_witness(const struct file_opens *f, const struct proc_descriptor
 /* Has the process the lost open, and not one without a witness? False in doubt. */
 static bool surely_has(struct file_opens *f, uint32_t pid, const struct open_file *lost)
 {
+	struct children children = {0};
+
 	if (TABLE_FIND(f->descendants, pid) != NULL) {
 		return true;
 	}
@@ -245,7 +233,9 @@ static bool surely_has(struct file_opens *f, uint32_t pid, const struct open_fil
 		(!is_too_old_to_inherit(pid, f->unwitnessed) || is_too_old_to_inherit(pid, lost))) {
 		return false;
 	}
-	note_descendants(f, pid, lost);
+	children_add(&children, pid);
+	note_descendants(f, &children, lost, false);
+	free(children.all);
 	return true;
 }
 

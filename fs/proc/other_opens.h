@@ -13,6 +13,8 @@
 
 #include <uthash.h>
 
+#include "fs/proc/children.h"
+#include "fs/proc/descriptors.h"
 #include "fs/proc/proc.h"
 #include "fs/proc/sharers.h"
 
@@ -20,11 +22,15 @@ struct known_open {
 	struct open_file is;
 	uint64_t inos[2];
 	bool lost;
-	UT_hash_handle hh; /* by is.id */
+	/* If it is lost and its file has other opens, these two are noted before the signal. */
+	uint32_t holder;          /* the process that gets it; 0: not noted */
+	struct children children; /* owned: of that process */
+	UT_hash_handle hh;        /* by is.id */
 };
 
 struct known_process {
 	uint32_t pid;
+	bool may_have_closed; /* another open of the file, since that was recorded */
 	UT_hash_handle hh;
 };
 
@@ -40,16 +46,16 @@ struct file_opens {
 	bool is_examined;
 	struct witness *witnesses;           /* uthash by pid; owned */
 	const struct open_file *unwitnessed; /* borrowed: the earliest such open, or NULL */
-	struct known_process *descendants;   /* uthash; owned: of processes with a lost open */
+	struct known_process *descendants;   /* uthash; owned: holders, and those below */
 	UT_hash_handle hh;
 };
 
 void other_opens_lose(struct file_opens *f, const struct open_file *open);
 /* Forgets the witnesses. */
 void other_opens_reset(struct file_opens *f);
-/* No witness counts that shares this descriptor of a holder. Call this while the holder still has
- * its children. */
-void other_opens_note_holder(struct file_opens *f, const struct proc_descriptor *d);
+/* Takes in the holder of a lost open, and its descendants. `is_outdated`: those may have closed
+ * opens that are still recorded. */
+void other_opens_add_holder(struct file_opens *f, const struct known_open *lost, bool is_outdated);
 /* Does this descriptor of the file belong to an open that is not lost? */
 bool other_opens_have(struct file_opens *f, const struct proc_descriptor *d);
 

@@ -1,12 +1,13 @@
 /*
  * sharers.c - walks through the descriptors of all processes.
  *
- * The guard searches because coordd does not answer. So the walk depends only on `fdinfo`, which
- * the kernel shows at any time. All calls that may wait have a time limit.
+ * The guard searches because coordd does not answer, so many of these processes may be blocked. The
+ * inspector makes all looks at them, and a process at which it times out is searched in other ways
+ * (descriptors.c).
  */
 #include "fs/proc/sharers.h"
 
-#include <dirent.h>
+#include <signal.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
@@ -30,6 +31,7 @@ struct known_mount {
 
 struct sharers {
 	bool dead_mount;
+	bool is_outdated;
 	struct known_open *opens; /* uthash; owned, like the next four */
 	struct file_opens *files;
 	struct known_mount *mounts;
@@ -39,6 +41,12 @@ struct sharers {
 	const struct open_file *oldest; /* borrowed: of the lost ones */
 	uint64_t n_added;               /* opens, with the forgotten ones */
 
+	struct known_open **lost; /* owned array; its entries are borrowed */
+	size_t n_lost, lost_room;
+	size_t n_noted; /* of them, by sharers_note_holders() */
+	size_t n_taken; /* by take_holders() */
+
+	uint32_t n_missed, missed_pid;
 	uint32_t *pids; /* owned; ascending */
 	size_t n_pids, room;
 	size_t first, n_seen;
@@ -51,29 +59,32 @@ static struct sharers *searches; /* utlist; borrowed */
 bool sharers_can_be_found(void)
 {
 	CLEANUP(closep) int fd = open("/proc/self/fdinfo", O_RDONLY | O_CLOEXEC);
-	struct proc_file file;
+	char text[256];
 
 	return fd >= 0 && task_proc_is_own() &&
-	       proc_read_file((uint32_t)getpid(), FORMAT(16, "%d", fd), &file);
+	       file_read(FORMAT(32, "/proc/self/fdinfo/%d", fd), text, sizeof(text)) > 0 &&
+	       strstr(text, "\nino:") != NULL;
 }
 
 static void list_processes(struct sharers *s)
 {
-	/* The pids of another namespace would name other processes. */
-	CLEANUP(closedirp) DIR *proc = task_proc_is_own() ? opendir("/proc") : NULL;
+	struct proc_list list = {.pid = PROC_ALL};
 	const uint32_t self = (uint32_t)getpid();
-	const struct dirent *entry;
 
 	ASSERT(s->n_seen == 0);
 	s->n_pids = 0;
-	while (proc != NULL && (entry = readdir(proc)) != NULL) {
-		const uint32_t pid = (uint32_t)strtoul(entry->d_name, NULL, 10);
-
-		if (pid != 0 && pid != self) {
-			GROW(s->pids, s->room, s->n_pids + 1);
-			s->pids[s->n_pids++] = pid;
+	if (!task_proc_is_own()) {
+		return; /* the pids of another namespace would name other processes */
+	}
+	while (proc_list_next(&list)) {
+		GROW(s->pids, s->room, s->n_pids + list.n);
+		for (size_t i = 0; i < list.n; i++) {
+			if (list.ids[i] != self) {
+				s->pids[s->n_pids++] = list.ids[i];
+			}
 		}
 	}
+	s->n_missed += list.cursor == 0; /* not even the list could be read */
 }
 
 struct sharers *sharers_new(bool dead_mount)
@@ -101,6 +112,10 @@ void sharers_free(struct sharers *s)
 	for (struct file_opens *f = s->files; f != NULL; f = f->hh.next) {
 		file_opens_fini(f);
 	}
+	for (size_t i = 0; i < s->n_lost; i++) {
+		free(s->lost[i]->children.all);
+	}
+	free(s->lost);
 	TABLE_FREE(s->files);
 	TABLE_FREE(s->opens);
 	TABLE_FREE(s->mounts);
@@ -164,6 +179,8 @@ void sharers_lose(struct sharers *s, uint64_t id)
 		return;
 	}
 	o->lost = true;
+	GROW(s->lost, s->lost_room, s->n_lost + 1);
+	s->lost[s->n_lost++] = o;
 	TABLE_FREE(s->spared); /* they may have this one */
 	if (s->oldest == NULL || o->is.opened_at < s->oldest->opened_at) {
 		s->oldest = &o->is;
@@ -224,12 +241,12 @@ struct link_look {
 static void look_at_device(void *arg)
 {
 	struct link_look *l = arg;
-	const char *path = PROC_PATH(l->d.pid, "fd/%d", l->d.fd);
+	CLEANUP(closep) const int file = proc_open(l->d.pid, FORMAT(16, "fd/%d", l->d.fd), O_PATH);
 	struct statfs unused;
 	struct statx st;
 
-	if (statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, 0, &st) == 0 &&
-		(!l->dead_mount || statfs(path, &unused) < 0)) {
+	if (file >= 0 && statx(file, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, 0, &st) == 0 &&
+		(!l->dead_mount || fstatfs(file, &unused) < 0)) {
 		l->dev = makedev(st.stx_dev_major, st.stx_dev_minor);
 	}
 }
@@ -267,8 +284,9 @@ static void look_at_path(void *arg)
 	struct link_look *l = arg;
 	char path[sizeof(dir)] = "";
 
-	l->is_dead_lock = readlink(PROC_PATH(l->d.pid, "fd/%d", l->d.fd), path, strlen(dir)) > 0 &&
-			  strcmp(path, dir) == 0;
+	l->is_dead_lock =
+		proc_read_link(l->d.pid, FORMAT(16, "fd/%d", l->d.fd), path, strlen(dir)) > 0 &&
+		strcmp(path, dir) == 0;
 }
 
 bool sharers_expect(struct sharers *s, const uint64_t inos[2])
@@ -311,40 +329,94 @@ static bool adopt(void *arg, const struct proc_descriptor *d)
 void sharers_adopt(struct sharers *s, uint32_t pid)
 {
 	if (TABLE_FIND(s->adopted, pid) == NULL) {
-		(void)TABLE_NEW(s->adopted, pid, pid);     /* a set */
-		(void)proc_each_descriptor(pid, adopt, s); /* it never stops */
+		(void)TABLE_NEW(s->adopted, pid, pid);   /* a set */
+		(void)descriptors_search(pid, adopt, s); /* the walk counts a miss */
 	}
 }
 
-static bool note_holder(void *s, const struct proc_descriptor *d)
+void sharers_are_outdated(struct sharers *s)
 {
-	struct file_opens *f = lost_file_of(s, d);
-
-	if (f != NULL) {
-		other_opens_note_holder(f, d);
-	}
-	return true;
+	s->is_outdated = true;
 }
 
-void sharers_note_holder(struct sharers *s, uint32_t pid)
+/* NULL: the open has no such number, or all opens of that file are lost. */
+static struct file_opens *mixed_file(const struct sharers *s, const struct known_open *o, size_t i)
 {
-	if (s->n_mixed > 0) {
-		(void)proc_each_descriptor(pid, note_holder, s); /* it never stops */
+	struct file_opens *f = o->inos[i] != 0 ? TABLE_FIND(s->files, o->inos[i]) : NULL;
+
+	return f != NULL && is_mixed(f) ? f : NULL;
+}
+
+/* The process that has asked for the lock, or the opener if that has ended. */
+static uint32_t holder_of(const struct open_file *o)
+{
+	const bool asker_runs =
+		o->asker_tid != 0 && (kill((pid_t)o->asker_tid, 0) == 0 || errno != ESRCH);
+	const uint32_t tid = asker_runs ? o->asker_tid : o->opener_tid;
+
+	return tid != 0 ? task_process(tid) : 0;
+}
+
+void sharers_note_holders(struct sharers *s)
+{
+	while (s->n_noted < s->n_lost) {
+		struct known_open *o = s->lost[s->n_noted++];
+
+		if (mixed_file(s, o, 0) != NULL || mixed_file(s, o, 1) != NULL) {
+			o->holder = holder_of(&o->is);
+			children_add(&o->children, o->holder);
+		}
+	}
+}
+
+/* The rest of that work needs the inspector, so it comes after the signals. */
+static void take_holders(struct sharers *s)
+{
+	while (s->n_taken < s->n_noted) {
+		const struct known_open *o = s->lost[s->n_taken++];
+
+		for (size_t i = 0; i < 2 && o->holder != 0; i++) {
+			struct file_opens *f = mixed_file(s, o, i);
+
+			if (f != NULL) {
+				other_opens_add_holder(f, o, s->is_outdated);
+			}
+		}
 	}
 }
 
 /* --- the walk --------------------------------------------------------------------------------- */
 
-static bool is_not_lost(void *s, const struct proc_descriptor *d)
-{
-	struct file_opens *f = lost_file_of(s, d);
+enum finding {
+	FOUND_NOTHING,
+	FOUND_LOST_FILE,
+	NOT_SEARCHED,
+};
 
-	return f == NULL || other_opens_have(f, d);
+struct process_search {
+	struct sharers *sharers;
+	bool found;
+};
+
+static bool goes_on_after(void *arg, const struct proc_descriptor *d)
+{
+	struct process_search *p = arg;
+	struct file_opens *f = lost_file_of(p->sharers, d);
+
+	p->found = f != NULL && !other_opens_have(f, d);
+	return !p->found;
 }
 
-static bool has_lost_file(struct sharers *s, uint32_t pid)
+static enum finding search_process(struct sharers *s, uint32_t pid)
 {
-	return TABLE_FIND(s->spared, pid) == NULL && !proc_each_descriptor(pid, is_not_lost, s);
+	struct process_search p = {.sharers = s};
+	const bool is_searched =
+		TABLE_FIND(s->spared, pid) != NULL || descriptors_search(pid, goes_on_after, &p);
+
+	if (p.found) {
+		return FOUND_LOST_FILE;
+	}
+	return is_searched ? FOUND_NOTHING : NOT_SEARCHED;
 }
 
 void sharers_note_opener(uint32_t tid)
@@ -352,15 +424,23 @@ void sharers_note_opener(uint32_t tid)
 	for (struct sharers *s = searches; s != NULL && tid != 0; s = s->next) {
 		const uint32_t pid = task_process(tid);
 
-		if (!has_lost_file(s, pid)) {
+		take_holders(s);
+		if (search_process(s, pid) == FOUND_NOTHING) {
 			(void)TABLE_GET(s->spared, pid, pid); /* a set */
 		}
 	}
 }
 
+uint32_t sharers_missed(const struct sharers *s, uint32_t *ret_pid)
+{
+	*ret_pid = s->missed_pid;
+	return s->n_missed;
+}
+
 /* The walk begins at the first opener, as a process inherits only from an older one. */
 bool sharers_step(struct sharers *s, uint32_t *ret_pid)
 {
+	enum finding finding = FOUND_NOTHING;
 	size_t i;
 
 	if (s->oldest == NULL || s->n_seen == s->n_pids) {
@@ -371,10 +451,14 @@ bool sharers_step(struct sharers *s, uint32_t *ret_pid)
 		s->first++;
 	}
 	i = (s->first + s->n_seen++) % s->n_pids;
-	*ret_pid = 0;
-	if (inode_filter_passes(&s->filter, &s->pids[i], s->n_pids - i) &&
-		has_lost_file(s, s->pids[i])) {
-		*ret_pid = s->pids[i];
+	take_holders(s);
+	if (inode_filter_passes(&s->filter, &s->pids[i], s->n_pids - i)) {
+		finding = search_process(s, s->pids[i]);
 	}
+	if (finding == NOT_SEARCHED) {
+		s->n_missed++;
+		s->missed_pid = s->pids[i];
+	}
+	*ret_pid = finding == FOUND_LOST_FILE ? s->pids[i] : 0;
 	return true;
 }

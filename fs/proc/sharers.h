@@ -36,8 +36,6 @@ struct sharers;
 
 /* Does /proc have what the search reads? Linux 5.14 is the first that shows open inodes. */
 bool sharers_can_be_found(void);
-/* Does kcmp(2) work? */
-bool sharers_can_be_compared(void);
 
 /* Begins a search among the processes that exist now: those that a holder starts to clean up are
  * left alone. `dead_mount`: the files are on a mount that is gone. */
@@ -55,10 +53,14 @@ void sharers_lose(struct sharers *s, uint64_t id);
 bool sharers_expect(struct sharers *s, const uint64_t inos[2]);
 /* Counts the holder's descriptors of such files as lost, or those of all locks on a dead mount. */
 void sharers_adopt(struct sharers *s, uint32_t pid);
-/* Call this before a holder gets its signal: none of its descriptors is then left out. */
-void sharers_note_holder(struct sharers *s, uint32_t pid);
+/* The opens were recorded a while ago, and some may have been closed since. */
+void sharers_are_outdated(struct sharers *s);
+/* Call this before a holder gets its signal, while it has its children. It cannot block. */
+void sharers_note_holders(struct sharers *s);
 
 /* Looks at the next process. False: none is left. *ret_pid 0: it has no such open file. */
 bool sharers_step(struct sharers *s, uint32_t *ret_pid);
+/* How many processes could not be searched so far. `*ret_pid`: the last one. */
+uint32_t sharers_missed(const struct sharers *s, uint32_t *ret_pid);
 
 #endif

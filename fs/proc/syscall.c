@@ -1,8 +1,5 @@
 /*
  * syscall.c - see syscall.h.
- *
- * The loop may read /proc/TID/syscall while the thread waits for a lookup, an open or attributes:
- * execve(2) makes these requests before the stage at which the file blocks (timed_call.h).
  */
 #include "fs/proc/syscall.h"
 
@@ -17,7 +14,6 @@
 #include "common/guesses.h"
 #include "include/coordfs/util.h"
 #include "fs/proc/proc.h"
-#include "fs/proc/timed_call.h"
 
 #define YIELDS_MAX 3 /* to a thread that has woken us, and is about to sleep; arbitrary */
 #define NAPS_MAX 100 /* for the same, if its call fails otherwise; arbitrary */
@@ -93,6 +89,13 @@ static enum task_call_kind kind_of(uint32_t tid, struct call *ret_call)
 	}
 }
 
+enum task_call_kind task_call_kind_of(uint32_t tid)
+{
+	struct call call;
+
+	return kind_of(tid, &call);
+}
+
 struct task_call task_call_of(uint32_t tid)
 {
 	char text[256];
@@ -110,35 +113,13 @@ struct task_call task_call_of(uint32_t tid)
 	return result;
 }
 
-struct page_call {
-	uint32_t tid;
-	enum task_call_kind kind;
-};
-
-static void look_at_page_call(void *arg)
-{
-	struct page_call *p = arg;
-	struct call call;
-
-	p->kind = kind_of(p->tid, &call);
-}
-
-/* The thread may not wait for the page any more, as another thread's execve(2) may have replaced
- * it. So another thread of ours looks. */
-enum task_call_kind task_page_call(uint32_t tid)
-{
-	struct page_call p = {.tid = tid};
-
-	return timed_call(look_at_page_call, &p, sizeof(p)) ? p.kind : TASK_CALL_UNKNOWN;
-}
-
 bool task_is_mapping(uint32_t tid)
 {
 	enum task_call_kind kind;
 	int naps = 0;
 
 	do {
-		kind = task_page_call(tid);
+		kind = task_call_kind_of(tid);
 	} while (kind == TASK_CALL_RUNNING && nap(&naps));
 	guess_count(GUESS_MAPPING_OR_COPY);
 	return kind == TASK_CALL_FAULT || kind == TASK_CALL_OTHER;

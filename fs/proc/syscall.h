@@ -25,10 +25,10 @@ struct task_call {
 	uint64_t count; /* TASK_CALL_READ; 0: unknown */
 };
 
-/* The call of a thread that asks to open a file, or for its attributes. */
+/* The call of a thread that asks. */
+enum task_call_kind task_call_kind_of(uint32_t tid);
+/* The same, with a look at the descriptor that it reads. */
 struct task_call task_call_of(uint32_t tid);
-/* The kind of call for which the kernel reads a page. */
-enum task_call_kind task_page_call(uint32_t tid);
 /* Does the thread wait for a mapped page, and not in a call that reads a file? false also if
  * unknown. */
 bool task_is_mapping(uint32_t tid);

@@ -1,12 +1,8 @@
 /*
- * task.c - see task.h.
+ * task.c - identifies processes, follows their parents, and signals them: see task.h.
  *
- * Reading `stat`, `syscall`, `wchan` or the links in `fd` of a process may block until that process
- * has closed files, which needs our answer (timed_call.h). So the functions look_...() read these
- * files on another thread. The loop's thread reads them only for a thread that waits for our
- * answer: an execve(2) of another thread of that process cannot get so far before we have answered,
- * and its own one has got so far only if the thread asks to close a file, for which
- * task_end_of() looks. The other files of a process can be read at any time.
+ * The functions look_...() run in the inspector (timed_call.h), so that several files cost one
+ * call.
  */
 #include "fs/proc/task.h"
 
@@ -22,34 +18,24 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/files.h"
 #include "common/format.h"
 #include "common/guesses.h"
 #include "fs/proc/proc.h"
 #include "fs/proc/timed_call.h"
 
-ssize_t proc_read(uint32_t id, const char *file, char *buf, size_t size)
+/* The file of one thread: /proc/ID/stat adds up all threads, which for ten thousand takes 1 ms.
+ * `id` is any thread of the same process. */
+static bool read_stat_beside(uint32_t id, uint32_t tid, struct proc_stat *ret_stat)
 {
-	return file_read(PROC_PATH(id, "%s", file), buf, size);
+	char text[1024]; /* 52 numbers and a short name */
+
+	return proc_read(id, FORMAT(32, "task/%" PRIu32 "/stat", tid), text, sizeof(text)) > 0 &&
+	       proc_stat_parse(text, ret_stat);
 }
 
 bool proc_read_stat(uint32_t id, struct proc_stat *ret_stat)
 {
-	char text[1024]; /* 52 numbers and a short name */
-
-	/* The thread's own: /proc/ID/stat adds up all threads, which for ten thousand takes 1
-	 * ms. */
-	return proc_read(id, FORMAT(32, "task/%" PRIu32 "/stat", id), text, sizeof(text)) > 0 &&
-	       proc_stat_parse(text, ret_stat);
-}
-
-static void look_at_stat(void *arg)
-{
-	struct proc_stat *st = arg;
-
-	if (!proc_read_stat(st->task.pid, st)) {
-		st->task.pid = 0;
-	}
+	return read_stat_beside(id, id, ret_stat);
 }
 
 bool task_has_children(uint32_t tid)
@@ -101,7 +87,7 @@ bool task_has_group(uint32_t tid, uint32_t group)
 	return true;
 }
 
-uint32_t proc_parent(uint32_t pid)
+uint32_t task_parent(uint32_t pid)
 {
 	char text[1024];
 	const char *ppid = status_field(pid, "\nPPid:", text, sizeof(text));
@@ -136,58 +122,44 @@ uint64_t task_clock(void)
 	       (uint64_t)now.tv_nsec * (uint64_t)ticks_per_s / 1000000000;
 }
 
-static void read_task(uint32_t tid, uint64_t then, struct core_task *ret_task)
+bool task_of_since(uint32_t tid, uint64_t then, struct core_task *ret_task)
 {
 	struct proc_stat st;
 	uint32_t leader;
 
 	*ret_task = (struct core_task){.pid = 0};
-	if (tid == 0 || !proc_read_stat(tid, &st) || st.task.start > then) {
-		return;
+	if (tid == 0) {
+		return true;
+	}
+	if (!proc_read_stat(tid, &st)) {
+		return !proc_is_unknown();
+	}
+	if (st.task.start > then) {
+		return true;
 	}
 	leader = task_process(tid);
-	if (leader != tid && !proc_read_stat(leader, &st)) {
-		return;
+	if (leader != tid && !read_stat_beside(tid, leader, &st)) {
+		return !proc_is_unknown();
 	}
 	*ret_task = st.task;
 	ret_task->tid = tid;
-}
-
-struct since {
-	uint32_t tid;
-	uint64_t then;
-	struct core_task task;
-};
-
-static void look_since(void *arg)
-{
-	struct since *s = arg;
-
-	read_task(s->tid, s->then, &s->task);
-}
-
-bool task_of_since(uint32_t tid, uint64_t then, struct core_task *ret_task)
-{
-	struct since s = {.tid = tid, .then = then};
-	bool seen = tid == 0 || timed_call(look_since, &s, sizeof(s));
-
-	*ret_task = s.task;
-	return seen;
+	return true;
 }
 
 void task_of(uint32_t tid, struct core_task *ret_task)
 {
-	read_task(tid, UINT64_MAX, ret_task);
-	if (ret_task->pid == 0) {
-		ret_task->pid = tid; /* so that reports can name it */
-		ret_task->tid = tid;
-	}
+	struct proc_stat st;
+	const uint32_t pid = tid != 0 ? task_process(tid) : 0;
+
+	/* Even without the file, reports can name the process. */
+	*ret_task = pid != 0 && read_stat_beside(tid, pid, &st) ? st.task
+								: (struct core_task){.pid = pid};
+	ret_task->tid = tid;
 }
 
 bool task_is_hidden(uint32_t tid)
 {
-	return tid == 0 || (access(PROC_PATH(tid, "stat"), R_OK) < 0 &&
-				   (kill((pid_t)tid, 0) == 0 || errno != ESRCH));
+	return tid == 0 || (!proc_shows(tid) && (kill((pid_t)tid, 0) == 0 || errno != ESRCH));
 }
 
 bool task_proc_is_own(void)
@@ -227,7 +199,7 @@ bool task_descends(uint32_t tid, const struct core_task *a, const struct core_ta
 	struct descent d = {.a = *a, .b = *b};
 	struct proc_stat st;
 
-	if (tid == 0 || !proc_read_stat(task_process(tid), &st)) {
+	if (tid == 0 || !read_stat_beside(tid, task_process(tid), &st)) {
 		return false;
 	}
 	if (task_same(&st.task, a) || task_same(&st.task, b)) {
@@ -258,8 +230,8 @@ static void look_at_ancestry(void *arg)
 void task_ancestry_of(uint32_t tid, struct task_ancestry *ret_ancestry)
 {
 	*ret_ancestry = (struct task_ancestry){.self.tid = tid};
-	if (tid != 0) { /* after a failure, it stays incomplete */
-		(void)timed_call(look_at_ancestry, ret_ancestry, sizeof(*ret_ancestry));
+	if (tid != 0 && !timed_call(look_at_ancestry, ret_ancestry, sizeof(*ret_ancestry))) {
+		*ret_ancestry = (struct task_ancestry){.self.tid = tid};
 	}
 }
 
@@ -286,7 +258,7 @@ static bool shows_status(uint32_t tid)
 {
 	char to[8];
 
-	return readlink(PROC_PATH(tid, "exe"), to, sizeof(to)) >= 0 || errno != EACCES;
+	return proc_read_link(tid, "exe", to, sizeof(to)) >= 0 || errno != EACCES;
 }
 
 enum task_end proc_end_of_status(unsigned long status)
@@ -297,34 +269,57 @@ enum task_end proc_end_of_status(unsigned long status)
 	return status == 0 ? TASK_SUCCEEDS : TASK_FAILS;
 }
 
+struct end_look {
+	uint32_t tid;
+	char file[32];
+	bool is_read;
+	enum task_end end;
+};
+
 /* A thread closes its files after its exit status is set, and before it is a zombie. */
-enum task_end proc_read_end(uint32_t tid, const char *file, enum task_end if_unread)
+static void look_at_end(void *arg)
 {
+	struct end_look *l = arg;
 	char text[1024];
 	struct proc_stat st;
-	enum task_end end;
 
-	if (proc_read(tid, file, text, sizeof(text)) <= 0 || !proc_stat_parse(text, &st)) {
-		return if_unread;
+	l->is_read =
+		proc_read(l->tid, l->file, text, sizeof(text)) > 0 && proc_stat_parse(text, &st);
+	if (!l->is_read || (st.flags & PF_EXITING) == 0) {
+		return;
 	}
-	if ((st.flags & PF_EXITING) == 0) {
-		return TASK_GOES_ON;
+	l->end = proc_end_of_status(strtoul(strrchr(text, ' '), NULL, 10)); /* the last field */
+	if (l->end == TASK_SUCCEEDS && !shows_status(l->tid)) {
+		l->end = TASK_ENDS;
 	}
-	end = proc_end_of_status(strtoul(strrchr(text, ' '), NULL, 10)); /* the last field */
-	return end == TASK_SUCCEEDS && !shows_status(tid) ? TASK_ENDS : end;
+}
+
+bool proc_read_end(uint32_t tid, const char *file, enum task_end *end)
+{
+	struct end_look l = {.tid = tid, .end = TASK_GOES_ON};
+
+	(void)snprintf(l.file, sizeof(l.file), "%s", file); /* fits */
+	if (!timed_call(look_at_end, &l, sizeof(l))) {
+		return false;
+	}
+	*end = l.is_read ? l.end : *end;
+	return true;
 }
 
 /* A thread that closes a file in _exit(2) belongs to a process that has no memory any more. */
 enum task_end task_end_of(uint32_t tid)
 {
+	enum task_end end = TASK_ENDS;
 	char text[128];
 
 	if (tid == 0 || proc_read(tid, "statm", text, sizeof(text)) <= 0) {
 		return TASK_ENDS;
 	}
-	return strtoul(text, NULL, 10) == 0
-		       ? proc_read_end(tid, FORMAT(32, "task/%" PRIu32 "/stat", tid), TASK_ENDS)
-		       : TASK_GOES_ON;
+	if (strtoul(text, NULL, 10) != 0) {
+		return TASK_GOES_ON;
+	}
+	(void)proc_read_end(tid, FORMAT(32, "task/%" PRIu32 "/stat", tid), &end); /* or it stays */
+	return end;
 }
 
 bool proc_has_ended(int pidfd)
@@ -353,10 +348,13 @@ bool task_is_killed(uint32_t tid)
 
 static bool lives(const struct core_task *task, bool if_unknown)
 {
-	struct proc_stat st = {.task.pid = task->pid};
+	struct proc_stat st;
 
-	if (!timed_call(look_at_stat, &st, sizeof(st))) {
-		return if_unknown;
+	if (task->pid == 0) {
+		return false;
+	}
+	if (!proc_read_stat(task->pid, &st)) {
+		return if_unknown && proc_is_unknown();
 	}
 	return task_same(&st.task, task) && !proc_is_dead(&st);
 }
@@ -392,32 +390,35 @@ bool proc_signal(uint32_t pid, int signo)
 	return kill((pid_t)pid, signal_that_ends(pid, signo)) == 0;
 }
 
-/* The descriptor pins the process, so that the signal reaches the one that was checked. A process
- * that cannot be looked at in time is in an execve(2) and gets the signal, as a holder without one
- * would go on without its lock. */
+/* The first thread is a zombie while the others run on. */
+static bool has_ended(const struct proc_stat *st)
+{
+	return proc_is_dead(st) && st->threads <= 1;
+}
+
+/* A process that cannot be looked at gets the signal, as a holder without one would go on without
+ * its lock. A pidfd would close the moment between the look and the signal, in which all pids would
+ * have to be used once. But it needs a descriptor, and there may be none. */
 bool task_signal(const struct core_task *task, int signo, bool *ret_sure)
 {
-	struct proc_stat st = {.task.pid = task->pid};
-	bool seen = false;
-	bool sent = false;
-	int fd;
+	struct proc_stat st;
+	bool seen;
 
-	if (task->pid == 0 || task->start == 0) {
+	if (task->pid == 0 || (kill((pid_t)task->pid, 0) < 0 && errno == ESRCH)) {
+		errno = ESRCH;
 		return false;
 	}
-	fd = (int)syscall(SYS_pidfd_open, task->pid, 0);
-	if (fd < 0) {
+	if (task->start == 0) {
+		errno = ENODATA; /* any process may have the pid by now */
 		return false;
 	}
-	if (!proc_has_ended(fd)) {
-		seen = timed_call(look_at_stat, &st, sizeof(st));
-		sent = (!seen || task_same(&st.task, task)) &&
-		       syscall(SYS_pidfd_send_signal, fd, signal_that_ends(task->pid, signo), NULL,
-			       0) == 0;
+	seen = proc_read_stat(task->pid, &st);
+	if (seen ? !task_same(&st.task, task) || has_ended(&st) : !proc_is_unknown()) {
+		errno = ESRCH;
+		return false;
 	}
-	(void)close(fd);
 	if (ret_sure != NULL) {
 		*ret_sure = seen;
 	}
-	return sent;
+	return proc_signal(task->pid, signo);
 }

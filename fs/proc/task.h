@@ -5,9 +5,9 @@
  * cannot be seen (other pid namespace, hidepid, ended) is a task with pid 0 or start 0, which
  * equals no other.
  *
- * A process that waits for us in close(2) may be unreadable in /proc (timed_call.h). It then counts
- * as one that cannot be seen, and finding that out takes a bounded time. "A thread that asks" below
- * means a thread that waits for our answer to a request.
+ * A blocked process may be unreadable in /proc (door.h), and finding that out takes a bounded time.
+ * Unless a function says otherwise, such a process counts as one that cannot be seen. "A thread
+ * that asks" below means a thread that waits for our answer to a request.
  */
 #ifndef COORDFS_FS_TASK_H
 #define COORDFS_FS_TASK_H
@@ -20,7 +20,7 @@
 /* The present time in the unit of struct core_task.start: no process that exists started later. */
 uint64_t task_clock(void);
 
-/* The process of a thread that asks for anything but close(2). Costs about 2 us. */
+/* The process of a thread. Costs about 2 us for the caller of proc_set_caller(). */
 void task_of(uint32_t tid, struct core_task *ret_task);
 /* Is the thread in another pid namespace (`tid` 0), or does /proc hide it although it exists? */
 bool task_is_hidden(uint32_t tid);
@@ -32,8 +32,7 @@ bool task_proc_is_own(void);
 bool task_of_since(uint32_t tid, uint64_t then, struct core_task *ret_task);
 
 bool task_same(const struct core_task *a, const struct core_task *b);
-/* Is `a` or `b` the process of a thread that asks for anything but close(2), or an ancestor of it?
- * Follows at most 64 parents. */
+/* Is `a` or `b` the process of the thread, or an ancestor of it? Follows at most 64 parents. */
 bool task_descends(uint32_t tid, const struct core_task *a, const struct core_task *b);
 
 #define TASK_ANCESTORS_MAX 64 /* arbitrary; far deeper than any real chain of shells */
@@ -76,6 +75,8 @@ static inline bool task_end_is_known(enum task_end end)
 enum task_end task_end_of(uint32_t tid);
 /* The pid of the process that a thread belongs to. */
 uint32_t task_process(uint32_t tid);
+/* The pid of its parent; 0: unknown. For any thread of coordd. */
+uint32_t task_parent(uint32_t pid);
 /* Is it one of the supplementary groups of a thread that asks? true also if that cannot be read, or
  * if there are thousands. (fuse_req_getgroups() of libfuse 3.14 reads past the end of its buffer.)
  */
@@ -87,11 +88,11 @@ bool task_has_children(uint32_t tid);
 
 /* Has the thread been sent a signal that certainly ends it? */
 bool task_is_killed(uint32_t tid);
-/* Does the process of a thread that asks have the file `ino` open for writing? Looks at its first
- * 1024 descriptors. */
-bool task_has_open(uint32_t tid, uint64_t ino);
-/* The same of its ancestors, and of a file that is called `name`, in a directory called `dir`
- * ("/…/", a literal). true also if an ancestor cannot be looked at in time. */
+/* Does the process of a thread have the file `ino` open with this access mode of open(2)? Looks at
+ * its first 1024 descriptors. true also if they cannot be looked at in time. */
+bool task_has_open(uint32_t tid, uint64_t ino, int access);
+/* Does an ancestor have a file open for writing that is called `name`, in a directory called `dir`
+ * ("/…/")? true also if an ancestor cannot be looked at in time. */
 bool task_ancestor_has_open(uint32_t tid, const char *dir, const char *name);
 
 #define TASK_FILES_MAX 1024 /* as many as a process may usually have */
@@ -116,8 +117,9 @@ bool task_is_seen_alive(const struct core_task *task);
  */
 bool task_lives(const struct core_task *task);
 /* Sends a signal. One that ends a process by default also ends the first process of a container.
- * false: the process has ended, or may not be signalled. `ret_sure`: NULL, or set if true is
- * returned: was it certainly this process, and not a later one with its pid? */
+ * false: errno is ESRCH if the process has ended, and otherwise says why it was not signalled.
+ * `ret_sure`: NULL, or set if true is returned: was it certainly this process, and not a later one
+ * with its pid? */
 bool task_signal(const struct core_task *task, int signo, bool *ret_sure);
 
 #endif

@@ -1,158 +1,298 @@
 /*
- * timed_call.c - see timed_call.h.
+ * timed_call.c - starts the inspector, waits for its looks, and replaces it: see timed_call.h.
  *
- * One thread is kept for all calls. If a call takes too long, its thread is abandoned and ends
- * after the call. That is usually soon: the loop goes on and answers what the other process waits
- * for. But that process may also wait for another file system, which a user may have made for the
- * purpose. So the number of abandoned threads is limited, and beyond the limit all calls fail.
+ * One inspector is kept for all looks. A thread starts it and then only waits for its end, so the
+ * inspector can use that thread's stack and local storage. If a look takes too long, the inspector
+ * is killed and left behind, and the next look starts another. Nearly always it ends at once.
  *
- * On a busy machine, the thread may only be waiting for a processor. Then the call gets more time.
+ * On a busy machine, the inspector may only be waiting for a processor. Then it gets more time.
  */
 #include "fs/proc/timed_call.h"
 
 #include <pthread.h>
+#include <sched.h>
+#include <semaphore.h>
+#include <signal.h>
 #include <stdatomic.h>
-#include <stdlib.h>
-#include <string.h>
-#include <unistd.h>
-#include <uv.h>
+#include <sys/prctl.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <time.h>
 
+#include "common/files.h"
+#include "common/format.h"
 #include "common/guesses.h"
-#include "include/coordfs/util.h"
-#include "fs/proc/proc.h"
+#include "include/coordfs/clock.h"
 
-/* A call takes 10 to 100 us. */
-static unsigned look_ms = 50; /* arbitrary */
-/* A thread that waits for a processor gets that time so often. All together is far below the time
- * after which other nodes take this one for dead. */
-#define LOOK_TIMES 10
+#define INSPECTOR_NAME "coordd-inspect"
+#define STACK_BYTES ((size_t)256 << 10) /* arbitrary; a look needs some buffers */
 
-struct helper {
-	uv_mutex_t mutex;        /* for all below */
-	uv_cond_t cond;          /* only one of the two threads waits at a time */
-	void (*look)(void *arg); /* NULL: nothing to do */
-	void *arg;
-	bool left;
-	atomic_uint tid; /* of the thread; 0: it has not begun */
+/* A look takes 10 to 100 us. An ordinary execve(2) can hold it up while that waits for a processor.
+ */
+static unsigned blocked_ms = 50; /* arbitrary */
+/* A program can make looks block again and again, and the mount waits each time. So for a while
+ * after a timeout, blocked looks get hardly any time. Both are arbitrary. */
+#define HURRIED_MS 1u
+#define HURRY_MS 10000u
+/* A runnable inspector gets so many times `blocked_ms`. That is far below the time after which
+ * other nodes take this one for dead. */
+#define RUNNABLE_TIMES 10u
+
+struct inspector {
+	atomic_int refs; /* `kept`, and the thread */
+	pid_t parent;
+	atomic_int pid; /* 0: it has not begun, or has been reaped */
+	atomic_bool is_left;
+	atomic_bool has_ended;
+	sem_t asked;
+	sem_t answered;                  /* also posted at its end */
+	void (*_Atomic look)(void *arg); /* NULL: it has answered */
+	_Alignas(16) char arg[TIMED_CALL_BYTES];
 };
 
-static struct helper *kept; /* owned; NULL: none yet, or abandoned */
-static atomic_int n_left;
-static int left_max = 16; /* arbitrary */
+static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER; /* for the next two */
+static struct inspector *kept;                            /* NULL: there is none */
+static uint64_t hurry_until_ms;
+static atomic_int n_inspectors; /* with those that are left behind */
+static int left_max = TIMED_CALL_LEFT_MAX;
+static _Thread_local bool is_inside;
 
-static void helper_free(struct helper *h)
+static void unref(struct inspector *i)
 {
-	uv_cond_destroy(&h->cond); /* nobody waits */
-	uv_mutex_destroy(&h->mutex);
-	free(h);
+	if (atomic_fetch_sub(&i->refs, 1) == 1) {
+		free(i);
+	}
 }
 
-static void *run(void *arg)
-{
-	struct helper *h = arg;
+/* --- the inspector and its thread ------------------------------------------------------------- */
 
-	h->tid = (unsigned)gettid();
-	uv_mutex_lock(&h->mutex);
-	while (!h->left) {
-		if (h->look == NULL) {
-			uv_cond_wait(&h->cond, &h->mutex);
-			continue;
-		}
-		uv_mutex_unlock(&h->mutex);
-		h->look(h->arg);
-		uv_mutex_lock(&h->mutex);
-		h->look = NULL;
-		uv_cond_signal(&h->cond);
+/* The process may outlive its parent, and must not keep the parent's locks and sockets. With a
+ * table of its own, it also has descriptors when the parent has none. */
+static int run_process(void *arg)
+{
+	struct inspector *i = arg;
+
+	if (prctl(PR_SET_PDEATHSIG, SIGKILL) < 0 || getppid() != i->parent) {
+		return 1;
 	}
-	uv_mutex_unlock(&h->mutex);
-	free(h->arg);
-	helper_free(h);
-	atomic_fetch_sub(&n_left, 1);
+	(void)close_range(0, ~0u, CLOSE_RANGE_UNSHARE); /* or it shares them, as a thread would */
+	(void)prctl(PR_SET_NAME, INSPECTOR_NAME);       /* cannot fail */
+	i->pid = getpid();
+	while (!i->is_left) {
+		if (sem_wait(&i->asked) == 0) {
+			i->look(i->arg);
+			i->look = NULL;
+			(void)sem_post(&i->answered); /* cannot overflow */
+		}
+	}
+	return 0;
+}
+
+/* waitpid(3) would write to the local storage. */
+static void *run_thread(void *arg)
+{
+	_Alignas(16) char stack[STACK_BYTES];
+	struct inspector *i = arg;
+	pid_t pid;
+
+	is_inside = true;
+	pid = clone(run_process, stack + sizeof(stack), CLONE_VM | CLONE_FILES, i);
+	while (pid > 0 && syscall(SYS_wait4, pid, NULL, __WALL, NULL) < 0 && errno == EINTR) {
+	}
+	i->pid = 0;
+	n_inspectors--;
+	i->has_ended = true;
+	(void)sem_post(&i->answered); /* cannot overflow */
+	unref(i);
 	return NULL;
 }
 
-/* NULL: the system allows no more threads. */
-static struct helper *helper_new(void)
+/* No signal handler may run in the process. Only pthread_create() can fail. */
+static bool start_thread(struct inspector *i)
 {
-	struct helper *h = xcalloc(1, sizeof(*h));
+	sigset_t all, before;
+	pthread_attr_t attr;
 	pthread_t thread;
+	int rc;
 
-	NEED_MEMORY(uv_cond_init(&h->cond) == 0 && uv_mutex_init(&h->mutex) == 0);
-	if (pthread_create(&thread, NULL, run, h) != 0) {
-		helper_free(h);
+	(void)pthread_attr_init(&attr);
+	(void)pthread_attr_setdetachstate(&attr, PTHREAD_CREATE_DETACHED);
+	(void)pthread_attr_setstacksize(&attr, 2 * STACK_BYTES);
+	(void)sigfillset(&all);
+	(void)pthread_sigmask(SIG_SETMASK, &all, &before);
+	rc = pthread_create(&thread, &attr, run_thread, i);
+	(void)pthread_sigmask(SIG_SETMASK, &before, NULL);
+	(void)pthread_attr_destroy(&attr);
+	return rc == 0;
+}
+
+/* NULL: the system has no room for it. */
+static struct inspector *inspector_new(void)
+{
+	static bool stops_at_exit;
+	struct inspector *i = calloc(1, sizeof(*i));
+
+	if (i == NULL) {
 		return NULL;
 	}
-	(void)pthread_detach(thread); /* it ends by itself */
-	return h;
+	stops_at_exit = stops_at_exit || atexit(timed_call_stop) == 0;
+	i->refs = 2;
+	i->parent = getpid();
+	(void)sem_init(&i->asked, 0, 0); /* these cannot fail */
+	(void)sem_init(&i->answered, 0, 0);
+	n_inspectors++;
+	if (!start_thread(i)) {
+		n_inspectors--;
+		free(TAKE(i));
+	}
+	return i;
 }
 
-static bool is_blocked(const struct helper *h)
+/* An inspector that has not begun yet sees the flag instead of the signal. */
+static void end_process(struct inspector *i)
 {
-	struct proc_stat st;
+	pid_t pid;
 
-	return h->tid != 0 && (!proc_read_stat(h->tid, &st) || st.state != 'R');
-}
-
-/* Call this with the mutex locked. */
-static void wait_for(struct helper *h)
-{
-	bool blocked = false;
-
-	for (int i = 0; i < LOOK_TIMES && h->look != NULL && !blocked; i++) {
-		while (h->look != NULL &&
-			uv_cond_timedwait(&h->cond, &h->mutex, look_ms * UINT64_C(1000000)) == 0) {
-		}
-		if (h->look != NULL) {
-			/* Otherwise the thread may be waiting for the mutex. */
-			uv_mutex_unlock(&h->mutex);
-			blocked = is_blocked(h);
-			uv_mutex_lock(&h->mutex);
-		}
+	i->is_left = true;
+	pid = i->pid;
+	if (pid != 0) {
+		(void)kill(pid, SIGKILL); /* it may have just ended */
 	}
 }
 
-static bool look_with(struct helper *h, void (*look)(void *arg), void *arg)
+/* --- looks ------------------------------------------------------------------------------------ */
+
+/* True also if that is unknown. */
+static bool is_blocked(const struct inspector *i)
+{
+	const pid_t pid = i->pid;
+	char text[256];
+
+	return pid != 0 &&
+	       (file_read(FORMAT(32, "/proc/%d/status", (int)pid), text, sizeof(text)) <= 0 ||
+		       strstr(text, "\nState:\tR") == NULL);
+}
+
+/* False: `ms` have passed without an answer. */
+static bool await_answer(struct inspector *i, unsigned ms)
+{
+	struct timespec end;
+	uint64_t ns;
+	int rc;
+
+	(void)clock_gettime(CLOCK_MONOTONIC, &end); /* cannot fail */
+	ns = (uint64_t)end.tv_nsec + ms * UINT64_C(1000000);
+	end.tv_sec += (time_t)(ns / 1000000000);
+	end.tv_nsec = (long)(ns % 1000000000);
+	do {
+		rc = sem_clockwait(&i->answered, CLOCK_MONOTONIC, &end);
+	} while (rc < 0 && errno == EINTR);
+	return rc == 0;
+}
+
+/* Time is counted in waits that have passed, so a pause of both processes fails no look. */
+static bool await_look(struct inspector *i)
+{
+	const unsigned step_ms = clock_boot_ms() < hurry_until_ms ? HURRIED_MS : blocked_ms;
+
+	for (unsigned ms = 0; ms < RUNNABLE_TIMES * blocked_ms; ms += step_ms) {
+		if (await_answer(i, step_ms)) {
+			return i->look == NULL;
+		}
+		if (is_blocked(i)) {
+			break;
+		}
+	}
+	return sem_trywait(&i->answered) == 0 && i->look == NULL;
+}
+
+/* Leaves `kept` NULL if no inspector can be had. */
+static void keep_inspector(void)
+{
+	if (kept != NULL && kept->parent != getpid()) { /* after a fork(2) */
+		free(TAKE(kept));
+		n_inspectors = 0;
+	}
+	if (kept != NULL && kept->has_ended) {
+		unref(TAKE(kept));
+	}
+	if (kept == NULL && n_inspectors < left_max) {
+		kept = inspector_new();
+	}
+}
+
+static bool look_with_kept(void (*look)(void *arg), void *arg, size_t size)
 {
 	bool done;
 
-	uv_mutex_lock(&h->mutex);
-	h->look = look;
-	h->arg = arg;
-	uv_cond_signal(&h->cond);
-	wait_for(h);
-	done = h->look == NULL;
+	memcpy(kept->arg, arg, size);
+	kept->look = look;
+	(void)sem_post(&kept->asked); /* cannot overflow */
+	done = await_look(kept);
 	if (!done) {
-		h->left = true;
-		atomic_fetch_add(&n_left, 1);
+		end_process(kept);
+		hurry_until_ms = clock_boot_ms() + HURRY_MS;
 	}
-	uv_mutex_unlock(&h->mutex);
+	memcpy(arg, kept->arg, size);
+	if (!done) {
+		unref(TAKE(kept));
+	}
 	return done;
-}
-
-void timed_call_limit(unsigned ms, int n)
-{
-	look_ms = ms;
-	left_max = n;
 }
 
 bool timed_call(void (*look)(void *arg), void *arg, size_t size)
 {
-	void *copy;
+	bool done;
 
-	if (kept == NULL && atomic_load(&n_left) < left_max) {
-		kept = helper_new();
+	ASSERT(size <= TIMED_CALL_BYTES);
+	if (is_inside) {
+		look(arg);
+		return true;
 	}
-	if (kept == NULL) {
+	(void)pthread_mutex_lock(&mutex); /* these cannot fail */
+	keep_inspector();
+	done = kept != NULL && look_with_kept(look, arg, size);
+	if (!done) {
 		guess_count(GUESS_PROCESS_IS_UNREADABLE);
-		return false;
 	}
-	copy = xmemdup(arg, size);
-	if (!look_with(kept, look, copy)) {
-		guess_count(GUESS_PROCESS_IS_UNREADABLE);
-		kept = NULL; /* its thread owns it, and `copy` */
-		return false;
+	(void)pthread_mutex_unlock(&mutex);
+	return done;
+}
+
+bool timed_call_is_inside(void)
+{
+	return is_inside;
+}
+
+bool timed_call_has_reserve(void)
+{
+	return n_inspectors < left_max / 2;
+}
+
+void timed_call_start(void)
+{
+	(void)pthread_mutex_lock(&mutex); /* these cannot fail */
+	keep_inspector();
+	(void)pthread_mutex_unlock(&mutex);
+}
+
+/* If another thread is in a look, the inspector ends with that thread. */
+void timed_call_stop(void)
+{
+	if (pthread_mutex_trylock(&mutex) != 0) {
+		return;
 	}
-	memcpy(arg, copy, size);
-	free(copy);
-	return true;
+	if (kept != NULL && kept->parent == getpid()) {
+		end_process(kept);
+		(void)await_answer(kept, RUNNABLE_TIMES * blocked_ms); /* or a zombie may stay */
+		unref(TAKE(kept));
+	}
+	(void)pthread_mutex_unlock(&mutex);
+}
+
+void timed_call_limit(unsigned ms, int n)
+{
+	blocked_ms = ms;
+	left_max = n;
+	hurry_until_ms = 0;
 }

@@ -264,7 +264,7 @@ static void drop_if_abandoned(struct queue_handle *h)
  * further descriptor of the file? Tells tail.c of a close by the writer. */
 static bool is_last_close(struct queue_handle *h, uint32_t tid)
 {
-	const bool has_left = !task_has_open(tid, h->inode->inode.st_ino);
+	const bool has_left = !task_has_open(tid, h->inode->inode.st_ino, h->access);
 	const bool whole_lines = wants_whole_lines(h);
 
 	if (whole_lines && has_begun_text(&h->tail, tid)) {

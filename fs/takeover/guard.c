@@ -3,7 +3,7 @@
  *
  * The guard must not wait for a disk or for memory when coordd does. So its pages are locked in
  * memory when they are first used, and it uses all of them at its start, in a signal to itself.
- * It writes one line, before it ends.
+ * It logs only before it ends.
  */
 #include "fs/takeover/guard.h"
 
@@ -20,6 +20,7 @@
 #include <sys/signalfd.h>
 #include <sys/timerfd.h>
 #include <unistd.h>
+#include <uthash.h>
 
 #include "common/files.h"
 #include "include/coordfs/clock.h"
@@ -29,10 +30,8 @@
 #include "fs/takeover/signaller.h"
 #include "fs/takeover/socket.h"
 
-/* Limits for timed_call(). Each holder in an execve(2) may cost a thread, and the others must be
- * signalled in time. Arbitrary. */
+/* For a look that is blocked: the other holders must be signalled in time. Arbitrary. */
 #define CALL_MS 10
-#define CALLS_LEFT_MAX 1024
 
 /* --- signals ---------------------------------------------------------------------------------- */
 
@@ -80,42 +79,72 @@ static void lose_session(struct journal *j)
 	__atomic_store_n(&journal_head(j)->lost, 1, __ATOMIC_SEQ_CST);
 }
 
-static void begin_search(struct signaller *s, uint64_t due_ms)
+/* Only lists the processes, and looks into none. */
+static struct sharers *begin_search(struct signaller *s, uint64_t due_ms)
 {
 	struct sharers *sharers = signaller_search(s, false);
 
+	sharers_are_outdated(sharers); /* coordd has not heard of the latest closes */
 	for (uint32_t i = 0; i < journal_head(s->journal)->n_holders; i++) {
 		struct journal_holder *h = &journal_holders(s->journal)[i];
 
 		if (is_locked_file(h)) {
 			sharers_lose(sharers, h->open.id);
 			h->signalled_ms = due_ms;
-		} else if (h->held != 0) {
-			(void)sharers_expect(sharers, h->inos); /* asked again below */
 		}
 	}
-	for (uint32_t i = 0; i < journal_head(s->journal)->n_holders; i++) {
-		const struct journal_holder *h = &journal_holders(s->journal)[i];
+	return sharers;
+}
 
-		if (h->held != 0 && sharers_expect(sharers, h->inos)) { /* as under 0.5.0 */
+static void signal_holder(struct signaller *s, struct journal_holder *h, uint64_t due_ms)
+{
+	if (h->held != 0 && h->signalled_ms != due_ms) {
+		const bool sent = signaller_send(s, &h->holder) || signaller_send(s, &h->opener);
+
+		h->signalled_ms = sent ? due_ms : 0;
+	}
+}
+
+struct late_holder {
+	uint32_t pid;
+	UT_hash_handle hh;
+};
+
+static bool lacks_record(struct sharers *sharers, const struct journal_holder *h)
+{
+	return h->held != 0 && sharers_expect(sharers, h->inos);
+}
+
+/* If the journal had no room for a holder's open file, only the holder's descriptors show it. Such
+ * holders come last, as they must be searched before their signal. */
+static void signal_holders(struct signaller *s, struct sharers *sharers, uint64_t due_ms)
+{
+	struct journal_holder *all = journal_holders(s->journal);
+	struct journal_holder *end = all + journal_head(s->journal)->n_holders;
+	struct late_holder *late = NULL;
+
+	for (const struct journal_holder *h = all; h < end; h++) {
+		if (lacks_record(sharers, h)) {
+			(void)TABLE_GET(late, pid, h->holder.pid); /* a set */
+		}
+	}
+	for (struct journal_holder *h = all; h < end; h++) {
+		if (TABLE_FIND(late, h->holder.pid) == NULL) {
+			signal_holder(s, h, due_ms);
+		}
+	}
+	for (const struct journal_holder *h = all; h < end && late != NULL; h++) {
+		if (lacks_record(sharers, h)) {
 			sharers_adopt(sharers, h->holder.pid);
 			sharers_adopt(sharers, h->opener.pid);
 		}
 	}
-}
-
-static void signal_holders(struct signaller *s, uint64_t due_ms)
-{
-	for (uint32_t i = 0; i < journal_head(s->journal)->n_holders; i++) {
-		struct journal_holder *h = &journal_holders(s->journal)[i];
-
-		if (h->held != 0 && h->signalled_ms != due_ms) {
-			const bool sent =
-				signaller_send(s, &h->holder) || signaller_send(s, &h->opener);
-
-			h->signalled_ms = sent ? due_ms : 0;
+	for (struct journal_holder *h = all; h < end && late != NULL; h++) {
+		if (TABLE_FIND(late, h->holder.pid) != NULL) {
+			signal_holder(s, h, due_ms);
 		}
 	}
+	TABLE_FREE(late);
 }
 
 /* Returns the number of signals. The search comes last, as it takes longer than all holders. */
@@ -125,14 +154,15 @@ static size_t signal_all(struct journal *j)
 	struct signaller s = {.signo = head->signo, .journal = j};
 	const uint64_t due_ms = head->lease.guard_ms;
 	const bool has_holders = any_holder_runs(j);
+	struct sharers *sharers;
 	uint32_t pid;
 
 	if (has_holders) {
 		lose_session(j);
 	}
-	begin_search(&s, due_ms);
+	sharers = begin_search(&s, due_ms);
 	if (has_holders) {
-		signal_holders(&s, due_ms);
+		signal_holders(&s, sharers, due_ms);
 	}
 	while (signaller_next(&s, &pid)) {
 		if (pid != 0) {
@@ -277,6 +307,7 @@ static void rehearse(void)
 	sharers_add(sharers, &(struct open_file){.id = 1}, (const uint64_t[2]){1, 0});
 	sharers_lose(sharers, 1);
 	(void)signaller_send(&s, &self); /* none of these results matter */
+	sharers_adopt(sharers, self.pid);
 	(void)signaller_next(&s, &pid);
 	(void)signaller_end(&s);
 }
@@ -336,7 +367,7 @@ void guard_prepare(void)
 		(void)sched_setscheduler(0, SCHED_RR, &(struct sched_param){.sched_priority = 1});
 	}
 	lock_memory();
-	timed_call_limit(CALL_MS, CALLS_LEFT_MAX);
+	timed_call_limit(CALL_MS, TIMED_CALL_LEFT_MAX);
 	rehearse();
 }
 
@@ -348,11 +379,20 @@ void guard_close(struct guard *g)
 	*g = GUARD_NONE;
 }
 
+static void log_line(void *dir, enum trace_level level, const char *event, const char *kv)
+{
+	(void)fprintf(stderr, GUARD_NAME ": %s: %s %s\n", (const char *)dir, event, kv);
+}
+
 void guard_end_watch(struct guard *g, const char *dir)
 {
+	const struct tracer trace = {log_line, (void *)(uintptr_t)dir, TRACE_WARN};
 	const int32_t signo = journal_head(g->journal)->signo;
 	const size_t n_signals = g->n_signals;
 
+	close_if_open(g->mount); /* first: the log may block */
+	g->mount = -1;
+	signaller_log_misses(g->journal, &trace);
 	guard_close(g);
 	if (n_signals > 0) {
 		(void)fprintf(stderr,

@@ -61,6 +61,21 @@ struct journal_grants {
 	uint64_t to_lease;  /* of the cluster */
 };
 
+/* Processes that may have missed the lost signal, since that was last logged: signaller.h */
+struct journal_misses {
+	uint32_t n_unsent;
+	uint32_t unsent_pid; /* the last one, as is the next */
+	int32_t unsent_error;
+	uint32_t n_unsearched;
+	uint32_t unsearched_pid;
+};
+
+/* daemon/supervision/last_resort.h */
+struct journal_hang {
+	uint32_t looked_at; /* by coordd's loop: see proc_note_looks_in() */
+	char text[124];     /* where a predecessor hung, until the status has it; or "" */
+};
+
 struct journal_head {
 	char magic[16];
 	uint64_t owner;      /* identifies the data directory and the boot: journal_file.h */
@@ -105,6 +120,8 @@ struct journal_head {
 	uint64_t paused_ms;  /* when a planned restart has last stopped taking requests */
 	uint64_t search_ms;  /* the longest search of signaller.h since coordd has last looked */
 	struct journal_grants grants;
+	struct journal_misses misses;
+	struct journal_hang hang;
 };
 
 enum journal_slot_kind {

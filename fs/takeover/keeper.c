@@ -19,6 +19,7 @@
 #include "include/coordfs/clock.h"
 #include "include/coordfs/util.h"
 #include "fs/takeover/guard.h"
+#include "fs/proc/door.h"
 #include "fs/proc/task.h"
 #include "fs/takeover/parent.h"
 #include "fs/takeover/socket.h"
@@ -145,7 +146,9 @@ static void replace_guard(struct guard_keeper *k)
 	const struct core_task before = head->supervised != 0 ? (struct core_task){0} : head->guard;
 
 	head->supervised = 1; /* a successor must never find a supervisor without this */
+	proc_set_caller((uint32_t)k->pid); /* a guard has no file of a mount to close */
 	task_of((uint32_t)k->pid, &head->guard);
+	proc_set_caller(0);
 	head->supervised = k->supervised;
 	__atomic_store_n(&head->generation, head->generation + 1, __ATOMIC_SEQ_CST);
 	if (clock_boot_ms() < head->lease.guard_ms && head->gave_up == 0 && head->lost == 0) {

@@ -8,6 +8,7 @@
 #define COORDFS_FS_SIGNALLER_H
 
 #include "include/coordfs/core.h"
+#include "include/coordfs/trace.h"
 #include "fs/takeover/journal.h"
 
 /* Zero-initialised but for the first two. */
@@ -35,6 +36,8 @@ void signaller_end_turn(void);
 bool signaller_is_busy(const struct signaller *s);
 /* Ends the loss: the next one is signalled anew. Returns the number of signals. */
 size_t signaller_end(struct signaller *s);
+/* Logs the processes that any signaller of this journal could not signal or search. */
+void signaller_log_misses(struct journal *j, const struct tracer *trace);
 /* Touches the memory that a signal to this process needs, for a caller that must not wait. */
 void signaller_prefault(uint32_t pid);
 

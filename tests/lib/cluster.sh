@@ -295,7 +295,16 @@ kill_coordd_of() {
 	wait_until 5 is_gone "$pid"
 }
 
-guards() { pgrep -f -x "coordd-guard $(realpath -m "$cluster/node$1") .*"; } # NODE
+# without_inspectors: copies those pids that are no inspectors, which have the command line of their parents.
+without_inspectors() {
+	local pid
+
+	while read -r pid; do
+		[ "$(cat "/proc/$pid/comm" 2>/dev/null)" = coordd-inspect ] || echo "$pid"
+	done | grep .
+}
+
+guards() { pgrep -f -x "coordd-guard $(realpath -m "$cluster/node$1") .*" | without_inspectors; } # NODE
 
 guards_are() { [ "$(guards "$1" | wc -l)" = "$2" ]; } # NODE COUNT
 

@@ -204,6 +204,7 @@ unit_tests = [
   ['fs/cached_inode', 'core', [], ['../../fs/cache/state/inode_state.c', '../../fs/cache/state/kernel_size.c']],
   ['fs/cached_op', 'core', [], ['../../fs/cache/state/op_state.c', '../../fs/base/status_errno.c']],
   ['fs/delivery', 'fs'],
+  ['fs/door', 'fs'],
   ['fs/exits', 'fs'],
   ['fs/flock_local', 'core'],
   ['fs/guard', 'fs'],

@@ -84,7 +84,7 @@ nor_does_one_that_had_no_guard() {
 # The systemd unit of 0.2.0 runs this command whenever coordd has ended.
 stand_by() { "$COORDFS_COORDD" --guard "$cluster/node$1"; } # NODE
 
-standby_guards_are() { [ "$(pgrep -c -f -x "$COORDFS_COORDD --guard $cluster/node$1")" = "$2" ]; } # NODE COUNT
+standby_guards_are() { [ "$(pgrep -f -x "$COORDFS_COORDD --guard $cluster/node$1" | without_inspectors | wc -l)" = "$2" ]; } # NODE COUNT
 
 a_standby_guard_signals_the_holders() {
 	hold old 3 standby -r

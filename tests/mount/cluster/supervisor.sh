@@ -29,7 +29,7 @@ a_killed_or_hung_coordd_is_replaced_and_locks_stay() {
 	grep 'WARN supervisor.restart cause="coordd has hung' "$dir/coordd.log"
 	grep 'guess="coordd_hangs"} [1-9]' "$tree/status/metrics"
 	is_kept holder kept
-	expect_equal "$(node_pid c)" "$(pgrep -P "$first")" "children of the supervisor"
+	expect_equal "$(node_pid c)" "$(pgrep -P "$first" | without_inspectors)" "children of the supervisor"
 	expect_equal TS "$(ps -o cls= -p "$(node_pid c)" | xargs)" "scheduling class of coordd"
 	guards_are c 0
 	ends_well "$first"

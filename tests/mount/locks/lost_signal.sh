@@ -42,6 +42,21 @@ the_command_of_flock_is_told_of_a_forced_release() {
 	within 5000 flock -w $((5 * SLOW)) "$(lock 2 forced)" true
 }
 
+# Checks L6.
+a_coordd_without_a_free_descriptor_tells_the_command() {
+	local pid limit
+
+	pid=$(node_pid 1)
+	limit=$(prlimit --pid "$pid" --nofile --output SOFT --noheadings --raw)
+	under scarce
+	# shellcheck disable=SC2064 # the trap runs after these variables are gone
+	trap "prlimit --pid $pid --nofile=$limit:; case_cleanup" EXIT
+	prlimit --pid "$pid" --nofile=16:
+	"$BUILD/coordctl" --socket "$cluster/node2/http.sock" lock break scarce
+	all_have_ended
+	grep "fs.signal pid=$!" "$cluster/node1/coordd.log"
+}
+
 # The same is true of locks on values.
 the_command_of_flock_is_told_when_the_session_is_lost() {
 	local value=$cluster/mnt1/cache/value
@@ -377,6 +392,7 @@ run_cases \
 	a_later_open_does_not_hide_a_daemon \
 	all_ways_to_inherit_count \
 	who_has_it_is_named \
+	a_coordd_without_a_free_descriptor_tells_the_command \
 	a_lock_that_was_a_file_is_found \
 	a_lock_that_was_renamed_is_found \
 	a_lock_that_was_a_file_is_found_for_any_user \

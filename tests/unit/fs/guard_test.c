@@ -10,7 +10,7 @@
 #include <linux/capability.h>
 #include <linux/kcmp.h>
 #include <poll.h>
-#include <pthread.h>
+#include <semaphore.h>
 #include <signal.h>
 #include <stdio.h>
 #include <sys/mman.h>
@@ -30,16 +30,18 @@
 #include "fs/takeover/signaller.h"
 #include "fs/proc/late_opens.h"
 #include "fs/proc/proc.h"
+#include "fs/proc/timed_call.h"
 #include "tests/unit/needs.h"
 
 #define DUE 5000
 
 /* Replaces the one of libc, and waits without a limit: on a busy machine, a look at a process may
  * take longer than the 10 ms that the guard gives it. */
-int pthread_cond_timedwait(pthread_cond_t *c, pthread_mutex_t *m, const struct timespec *end)
+int sem_clockwait(sem_t *sem, clockid_t clock, const struct timespec *end)
 {
+	(void)clock;
 	(void)end;
-	return pthread_cond_wait(c, m);
+	return sem_wait(sem);
 }
 
 static pid_t test_pid;
@@ -424,7 +426,6 @@ static void note_open(struct fixture *f, const struct family *family)
 	assert_int_not_equal(holders_set_open(f->table, 0, &family->open, family->inos), 0);
 }
 
-/* Without timed_call(): a guard that is forked later would lack its thread. */
 static void family_has_no_signal(struct family *f)
 {
 	for (size_t i = ARRAY_SIZE(f->tasks); i-- > 0;) {
@@ -523,7 +524,29 @@ static void a_command_that_has_closed_an_open_of_its_own_is_told(void **state)
 	family_wait(&family);
 }
 
-/* As in a journal of 0.5.0. */
+/* The command has not inherited the lock: it has an open of its own, through which it waits. */
+static void a_command_that_waits_for_the_lock_of_its_parent_is_spared(void **state)
+{
+	struct fixture *f = *state;
+	const int file = new_file();
+	struct family holder, waiter;
+	struct core_task self;
+
+	need_kcmp();
+	family_start(&holder, reopen(file, O_RDWR));
+	family_start(&waiter, reopen(file, O_RDWR));
+	task_of((uint32_t)getpid(), &self);
+	holder.open.holds = true;
+	holder.open.asker_tid = self.pid; /* the parent of both */
+	waiter.open.asker_tid = waiter.tasks[0].pid;
+	note_open(f, &holder);
+	note_open(f, &waiter);
+	guard_runs(f);
+	family_wait(&holder);
+	family_has_no_signal(&waiter);
+}
+
+/* As in a journal that has no room for it. */
 static void without_a_record_the_open_file_is_found_at_the_holder(void **state)
 {
 	struct fixture *f = *state;
@@ -540,7 +563,6 @@ static void without_a_record_the_open_file_is_found_at_the_holder(void **state)
 
 #define PID_LAST 4194303u /* the highest that Linux gives */
 
-/* Starts the thread of timed_call(), so no guard may be forked after it. */
 static void an_open_during_a_search_makes_no_sharer_and_hides_none(void **state)
 {
 	const int file = new_file();
@@ -649,6 +671,66 @@ static void a_loss_during_a_search_is_signalled_anew(void **state)
 	}
 	assert_int_equal(signaller_end(&s), 1 + ARRAY_SIZE(family.tasks));
 	family_has_no_signal(&family);
+}
+
+static void note_event(void *text, enum trace_level level, const char *event, const char *kv)
+{
+	(void)level;
+	(void)snprintf((char *)text + strlen(text), 128, "%s %s\n", event, kv);
+}
+
+/* Without an inspector, only the holder is known. Each miss is logged once. */
+static void processes_that_may_have_no_signal_are_logged(void **state)
+{
+	struct fixture *f = *state;
+	struct signaller s = {.signo = SIGCONT, .journal = f->journal};
+	char log[512] = "";
+	const struct tracer trace = {note_event, log, TRACE_WARN};
+	struct family family;
+
+	family_start(&family, reopen(new_file(), O_RDWR));
+	note_open(f, &family);
+	timed_call_stop();
+	timed_call_limit(50, 0);
+	sharers_lose(signaller_search(&s, false), family.open.id);
+	(void)signaller_send(&s, &family.tasks[0]); /* unsure */
+	assert_false(signaller_send(&s, &(struct core_task){.pid = family.tasks[1].pid}));
+	while (step_and_send(&s)) {
+	}
+	assert_int_equal(signaller_end(&s), 1);
+	timed_call_limit(50, TIMED_CALL_LEFT_MAX);
+	signaller_log_misses(f->journal, &trace);
+	assert_non_null(strstr(log,
+		FORMAT(64, "fs.not_signalled processes=1 pid=%u ", (unsigned)family.tasks[1].pid)));
+	assert_non_null(strstr(log, "fs.not_searched processes="));
+	log[0] = '\0';
+	signaller_log_misses(f->journal, &trace);
+	assert_string_equal(log, "");
+	family_has_no_signal(&family);
+}
+
+static void a_process_without_a_free_descriptor_signals_holder_and_commands(void **state)
+{
+	struct fixture *f = *state;
+	struct signaller s = {.signo = SIGTERM, .journal = f->journal};
+	struct rlimit before;
+	struct family family;
+	bool sent;
+
+	family_start(&family, reopen(new_file(), O_RDWR));
+	note_open(f, &family);
+	timed_call_start();
+	assert_true(task_lives(&family.tasks[0])); /* the inspector runs, with the usual limit */
+	assert_int_equal(getrlimit(RLIMIT_NOFILE, &before), 0);
+	assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){0, before.rlim_max}), 0);
+	sharers_lose(signaller_search(&s, false), family.open.id);
+	sent = signaller_send(&s, &family.tasks[0]);
+	while (step_and_send(&s)) {
+	}
+	assert_int_equal(setrlimit(RLIMIT_NOFILE, &before), 0);
+	assert_true(sent);
+	assert_int_equal(signaller_end(&s), ARRAY_SIZE(family.tasks));
+	family_wait(&family);
 }
 
 /* Each family begins after the last loss. While the first search lasts, all later losses share one.
@@ -878,12 +960,15 @@ int main(int argc, char **argv)
 		CASE(later_opens_with_the_id_of_the_holder_do_not_hide_it),
 		CASE(the_same_number_on_another_device_is_another_file),
 		CASE(a_command_that_has_closed_an_open_of_its_own_is_told),
+		CASE(a_command_that_waits_for_the_lock_of_its_parent_is_spared),
 		CASE(without_a_record_the_open_file_is_found_at_the_holder),
 		CASE(a_guard_that_cannot_run_is_started_less_and_less_often),
 		cmocka_unit_test(an_open_during_a_search_makes_no_sharer_and_hides_none),
 		cmocka_unit_test(sharers_are_found_on_both_sides_of_the_openers_pid),
 		cmocka_unit_test(a_signal_counts_for_one_pid_and_one_start_time),
 		cmocka_unit_test(a_loss_during_a_search_is_signalled_anew),
+		CASE(processes_that_may_have_no_signal_are_logged),
+		CASE(a_process_without_a_free_descriptor_signals_holder_and_commands),
 		cmocka_unit_test_setup_teardown(
 			a_lock_that_is_younger_than_a_search_is_found, setup, teardown),
 		cmocka_unit_test_setup_teardown(

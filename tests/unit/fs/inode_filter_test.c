@@ -87,7 +87,7 @@ static int end_children(void **state)
 	return 0;
 }
 
-/* Comes first: no thread of timed_call() exists yet, and none may start. */
+/* Comes first: no inspector exists yet, and none may start. */
 static void without_an_answer_all_pass(void **state)
 {
 	struct inode_filter f = {0};

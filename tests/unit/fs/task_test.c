@@ -247,8 +247,13 @@ static void a_signal_reaches_the_process_and_no_later_one(void **state)
 	assert_false(task_signal(&task, SIGUSR1, NULL));
 }
 
-/* Then the callers also signal the process that opened the lock. Must run before other looks: their
- * thread is kept, and the limit does not concern it. */
+static void without_inspector(void)
+{
+	timed_call_stop();
+	timed_call_limit(LOOK_MS, 0);
+}
+
+/* Then the callers also signal the process that opened the lock. */
 static void a_signal_says_whether_its_process_was_seen(void **state)
 {
 	struct core_task task;
@@ -259,7 +264,7 @@ static void a_signal_says_whether_its_process_was_seen(void **state)
 	need_pidfd_open();
 	pid = start_child(NULL, NULL);
 	task_of((uint32_t)pid, &task);
-	timed_call_limit(LOOK_MS, 0);
+	without_inspector();
 	assert_true(task_signal(&task, SIGCONT, &sure));
 	assert_false(sure);
 	timed_call_limit(LOOK_MS, 16);
@@ -313,7 +318,7 @@ static pid_t start_ending(int status)
 }
 
 /* Otherwise a job of a worker that has failed would count as done, half a line would be pushed, and
- * an opener would never be told that his lock is lost. Must run before any look. */
+ * an opener would never be told that his lock is lost. */
 static void what_cannot_be_looked_at_is_not_guessed(void **state)
 {
 	struct exits *exits;
@@ -327,12 +332,13 @@ static void what_cannot_be_looked_at_is_not_guessed(void **state)
 	(void)state;
 	need_pidfd_open();
 	exits = exits_new(EXITS_ZOMBIES);
-	timed_call_limit(LOOK_MS, 0);
 	pid = start_ending(1 << 8);
 	known = (uint32_t)pid;
 	watch = exit_watch_new(exits, known);
 	task_of(known, &task);
+	without_inspector();
 	assert_true(task_lives(&task));
+	assert_true(task_has_open(known, 1, O_WRONLY));
 	assert_false(task_of_since(known, UINT64_MAX, &seen));
 	assert_true(task_ancestor_has_open(known, "/", "shared"));
 	assert_true(process_guesses.counts[GUESS_PROCESS_IS_UNREADABLE] > 0);
@@ -402,7 +408,9 @@ static void *read_without_capabilities(void *arg)
 	struct unprivileged_read *r = arg;
 
 	r->has_dropped = drop_capabilities();
+	timed_call_stop(); /* the next inspector has the rights of this thread */
 	r->end = task_end_of((uint32_t)r->pid);
+	timed_call_stop();
 	return NULL;
 }
 
@@ -739,28 +747,6 @@ static void who_is_gone_blocks_nobody(void **state)
 	assert_int_equal(task_blocked(&task, tasks), 0);
 }
 
-static void look_until_closed(void *fd)
-{
-	char c;
-
-	(void)!read(*(int *)fd, &c, 1);
-}
-
-/* Occupy the thread that looks at processes. Another one makes the next look, with the rights that
- * this thread has then. */
-static void leave_looker(void)
-{
-	const uint64_t before = process_guesses.counts[GUESS_PROCESS_IS_UNREADABLE];
-	int ends[2]; /* the first stays open: the thread may come late to read it */
-
-	assert_int_equal(pipe(ends), 0);
-	timed_call_limit(1, 16);
-	assert_false(timed_call(look_until_closed, &ends[0], sizeof(ends[0])));
-	assert_int_equal(process_guesses.counts[GUESS_PROCESS_IS_UNREADABLE], before + 1);
-	timed_call_limit(LOOK_MS, 16);
-	(void)close(ends[1]);
-}
-
 /* Another user may not see the system call of the parent, only where it sleeps, if that. */
 static void who_may_not_be_looked_at_is_not_accused_wrongly(void **state)
 {
@@ -775,12 +761,13 @@ static void who_may_not_be_looked_at_is_not_accused_wrongly(void **state)
 	other = start_parent(waits_for_any_of_two, &other_child);
 	wait_for_sleep(parent);
 	wait_for_sleep(other);
-	leave_looker();
+	timed_call_stop(); /* the next inspector has the rights that this thread has then */
 	assert_int_equal(syscall(SYS_setresuid, -1, 65534, -1), 0); /* of this thread */
 	n = blocked_by(child, tasks);
 	assert_true(n == 1 || (n == 2 && tasks[1].pid == (uint32_t)parent));
 	assert_int_equal(blocked_by(other_child, tasks), 1);
 	assert_int_equal(syscall(SYS_setresuid, -1, 0, -1), 0);
+	timed_call_stop();
 	/* The change of user has cleared this. Without it and CAP_SYS_PTRACE, the next cases could
 	 * not look at their own children. */
 	assert_int_equal(prctl(PR_SET_DUMPABLE, 1), 0);

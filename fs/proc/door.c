@@ -1,0 +1,205 @@
+/*
+ * door.c - decides who may open a file of another process in /proc, and opens it: see door.h.
+ */
+#include "fs/proc/door.h"
+
+#include <ctype.h>
+#include <dirent.h>
+#include <inttypes.h>
+#include <linux/kcmp.h>
+#include <sys/syscall.h>
+
+#include "common/files.h"
+#include "common/format.h"
+#include "fs/proc/timed_call.h"
+
+#define PATH_BYTES 96
+#define PROC_PATH(id, file) FORMAT(PATH_BYTES, "/proc/%" PRIu32 "/%s", id, file)
+
+static _Thread_local uint32_t caller;
+static _Thread_local uint32_t *looked_at; /* borrowed, or NULL */
+
+void proc_set_caller(uint32_t tid)
+{
+	caller = tid;
+}
+
+void proc_note_looks_in(uint32_t *word)
+{
+	looked_at = word;
+}
+
+static void note_look(uint32_t id)
+{
+	if (looked_at != NULL) {
+		__atomic_store_n(looked_at, id, __ATOMIC_RELAXED);
+	}
+}
+
+bool proc_is_unknown(void)
+{
+	return errno == ETIMEDOUT || errno == EMFILE || errno == ENFILE || errno == ENOMEM;
+}
+
+bool proc_shows(uint32_t tid)
+{
+	return access(PROC_PATH(tid, "stat"), R_OK) == 0;
+}
+
+bool proc_can_compare_opens(void)
+{
+	return syscall(SYS_kcmp, getpid(), getpid(), KCMP_VM, 0UL, 0UL) == 0;
+}
+
+/* --- plain files ------------------------------------------------------------------------------ */
+
+static bool is_one_of(const char *file, const char *const *names)
+{
+	const char *slash = strrchr(file, '/');
+	const char *name = slash != NULL ? slash + 1 : file;
+
+	while (*names != NULL && strcmp(*names, name) != 0) {
+		names++;
+	}
+	return *names != NULL;
+}
+
+static bool cannot_wait(uint32_t id, const char *file)
+{
+	static const char *const of_all[] = {
+		"status", "statm", "schedstat", "children", "uid_map", NULL};
+	static const char *const of_caller[] = {"stat", "syscall", "wchan", NULL};
+
+	return is_one_of(file, of_all) ||
+	       (is_one_of(file, of_caller) && (id == caller || id == (uint32_t)getpid()));
+}
+
+struct read_look {
+	char path[PATH_BYTES];
+	size_t size; /* of `text` */
+	ssize_t len;
+	int error;
+	char text[TIMED_CALL_BYTES - 2 * PATH_BYTES];
+};
+
+static void look_at_file(void *arg)
+{
+	struct read_look *r = arg;
+
+	r->len = file_read(r->path, r->text, r->size);
+	r->error = errno;
+}
+
+static __attribute__((noinline)) ssize_t read_timed(const char *path, char *buf, size_t size)
+{
+	struct read_look r; /* large, and mostly unused */
+
+	(void)snprintf(r.path, sizeof(r.path), "%s", path); /* fits */
+	r.size = MIN(size, sizeof(r.text));
+	if (!timed_call(look_at_file, &r, offsetof(struct read_look, text) + r.size)) {
+		buf[0] = '\0';
+		errno = ETIMEDOUT;
+		return -1;
+	}
+	memcpy(buf, r.text, (size_t)MAX(r.len, 0) + 1);
+	errno = r.error;
+	return r.len;
+}
+
+ssize_t proc_read(uint32_t id, const char *file, char *buf, size_t size)
+{
+	const char *path = PROC_PATH(id, file);
+	ssize_t len;
+
+	errno = 0; /* for an empty file */
+	if (timed_call_is_inside()) {
+		return file_read(path, buf, size);
+	}
+	if (!cannot_wait(id, file)) {
+		return read_timed(path, buf, size);
+	}
+	note_look(id);
+	len = file_read(path, buf, size);
+	note_look(0);
+	return len < 0 && errno == EMFILE ? read_timed(path, buf, size) : len;
+}
+
+/* --- directories ------------------------------------------------------------------------------ */
+
+const char *proc_dir_next(struct proc_dir *dir)
+{
+	const struct dirent64 *entry;
+
+	do {
+		if (dir->at == dir->len) {
+			const ssize_t len = getdents64(dir->fd, dir->entries, sizeof(dir->entries));
+
+			if (len <= 0) {
+				return NULL;
+			}
+			dir->at = 0;
+			dir->len = (size_t)len;
+		}
+		entry = (const void *)&dir->entries[dir->at];
+		dir->at += entry->d_reclen;
+		dir->cursor = entry->d_off;
+	} while (!isdigit((unsigned char)entry->d_name[0]));
+	return entry->d_name;
+}
+
+/* False: there is no free descriptor. */
+static bool read_list(struct proc_list *list)
+{
+	const char *path = list->pid == PROC_ALL ? "/proc" : PROC_PATH(list->pid, "task");
+	CLEANUP(closep) const int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	struct proc_dir dir = {.fd = fd};
+	const char *name;
+
+	list->n = 0;
+	if (fd < 0 || lseek(fd, list->cursor, SEEK_SET) < 0) {
+		return errno != EMFILE;
+	}
+	while (list->n < PROC_LIST_MAX && (name = proc_dir_next(&dir)) != NULL) {
+		list->ids[list->n++] = (uint32_t)strtoul(name, NULL, 10);
+		list->cursor = dir.cursor;
+	}
+	return true;
+}
+
+static void look_at_list(void *list)
+{
+	(void)read_list(list); /* the inspector has descriptors */
+}
+
+bool proc_list_next(struct proc_list *list)
+{
+	if (list->n > 0 && list->n < PROC_LIST_MAX) {
+		return false; /* the last call has reached the end */
+	}
+	if (!read_list(list) &&
+		(timed_call_is_inside() || !timed_call(look_at_list, list, sizeof(*list)))) {
+		return false;
+	}
+	return list->n > 0;
+}
+
+/* --- the inspector's files -------------------------------------------------------------------- */
+
+int proc_open(uint32_t id, const char *file, int flags)
+{
+	ASSERT(timed_call_is_inside());
+	return open(PROC_PATH(id, file), flags | O_CLOEXEC);
+}
+
+ssize_t proc_read_link(uint32_t id, const char *file, char *buf, size_t size)
+{
+	ASSERT(timed_call_is_inside());
+	return readlink(PROC_PATH(id, file), buf, size);
+}
+
+bool proc_is_same_open(uint32_t pid, int fd, uint32_t other_pid, int other_fd)
+{
+	ASSERT(timed_call_is_inside());
+	return syscall(SYS_kcmp, pid, other_pid, KCMP_FILE, (unsigned long)fd,
+		       (unsigned long)other_fd) == 0;
+}
