@@ -36,6 +36,7 @@
 #include "daemon/server/start.h"
 #include "daemon/supervision/crashes.h"
 #include "daemon/supervision/handover.h"
+#include "daemon/supervision/last_resort.h"
 #include "daemon/supervision/journal_file.h"
 #include "daemon/supervision/old_release.h"
 #include "daemon/supervision/predecessor.h"
@@ -313,6 +314,8 @@ static void report_problems(struct daemon *d)
 		core_problem_clear(c, PROBLEM_NO_GUARD);
 	}
 	crashes_report(d->inherited.journal, c);
+	last_resort_report(d->inherited.journal, c);
+	signaller_log_misses(d->inherited.journal, &d->options.server.trace); /* also the guard's */
 }
 
 /* server_events.flushed */

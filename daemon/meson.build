@@ -111,6 +111,7 @@ coordd_sources = files(
   'supervision/crashes.c',
   'supervision/handover.c',
   'supervision/journal_file.c',
+  'supervision/last_resort.c',
   'supervision/old_release.c',
   'supervision/predecessor.c',
   'supervision/ready.c',

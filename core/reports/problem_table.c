@@ -311,6 +311,16 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"backtrace in the log is a bug: report it with the file of `coordctl debug`",
 		.cause = "coordd was killed or has crashed three times, without a clean stop or "
 			 "five times `--worry-after` in between"},
+	[PROBLEM_COORDD_HUNG] = {"coordd_hung", "machine", "node", PROBLEM_CRITICAL,
+		SEEN_BY_MACHINE, "CoordfsCoorddHung", "0s",
+		"coordd hung where SIGKILL did not end it, and the machine has lost its locks",
+		"look for supervisor.stuck in its log. If it waited for a disk, check that disk. "
+		"If "
+		"it was looking at a program, that is a bug: report it with the file of "
+		"`coordctl debug`",
+		.cause = "within `--worry-after`, a killed coordd had not ended when its lease was "
+			 "over, and the supervisor has aborted its mount",
+		.see = "internals/takeover.md#the-last-resort"},
 	[PROBLEM_NO_DESCRIPTORS] = {"no_descriptors", "machine", "node", PROBLEM_CRITICAL,
 		SEEN_BY_MACHINE, "CoordfsNoDescriptors", "0s",
 		"coordd has too many open files: new connections wait",

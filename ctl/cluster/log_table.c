@@ -570,6 +570,13 @@ const struct log_row log_rows[] = {
 		"more memory if it was killed, and more processor time if it has hung. A backtrace "
 		"in the log is a bug: report it with the file of `coordctl debug`",
 		.see = "internals/takeover.md#the-supervisor"},
+	{"supervisor.stuck", "error",
+		"coordd hung and was killed, but had not ended when its lease was over. wchan= is "
+		"the function of the kernel in which it waited, and looked_at= and command= name "
+		"the program at which it was looking. The next coordd starts after its end",
+		"do what next= says. If coordd still does not end, free the disk or the file "
+		"system for which it waits",
+		.see = "internals/takeover.md#the-last-resort"},
 	{"wal.failed", "error",
 		"a write or a sync of the log has failed: text= says why. coordd stops, so that it "
 		"acknowledges nothing that may be lost",

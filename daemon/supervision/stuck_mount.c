@@ -41,23 +41,31 @@ static const struct notifier_record *left_notifier(const struct journal_head *he
 						      : NULL;
 }
 
+const char *stuck_mount_abort_at(const char *mountpoint, const char *dir)
+{
+	CLEANUP(freep) char *source = realpath(dir, NULL);
+	CLEANUP(closep) int root = -1;
+
+	if (source == NULL || !fs_is_mounted(mountpoint, source)) {
+		return NULL;
+	}
+	/* This keeps the mount busy, so that it stays, and hides the bare mount point. */
+	root = open(mountpoint, O_PATH | O_CLOEXEC);
+	if (abort_by_fusectl(root) || umount2(mountpoint, MNT_FORCE) == 0 || errno == EBUSY) {
+		return "none: the mount was aborted";
+	}
+	return "run `umount -f` on it as root";
+}
+
 void stuck_mount_abort(struct journal *j, const char *dir)
 {
 	const struct notifier_record *r = left_notifier(journal_head(j));
 	const struct tracer trace = {.emit = log_event, .max = TRACE_WARN};
-	CLEANUP(freep) char *source = realpath(dir, NULL);
-	bool done;
-	int root;
+	const char *next = r != NULL ? stuck_mount_abort_at(r->mountpoint, dir) : NULL;
 
-	if (source == NULL || r == NULL || !fs_is_mounted(r->mountpoint, source)) {
-		return;
+	if (next != NULL) {
+		TRACE(&trace, TRACE_WARN, "fs.stuck", "path=%s next=\"%s\"", r->mountpoint, next);
 	}
-	/* This keeps the mount busy, so that it stays, and hides the bare mount point. */
-	root = open(r->mountpoint, O_PATH | O_CLOEXEC);
-	done = abort_by_fusectl(root) || umount2(r->mountpoint, MNT_FORCE) == 0 || errno == EBUSY;
-	close_if_open(root);
-	TRACE(&trace, TRACE_WARN, "fs.stuck", "path=%s next=\"%s\"", r->mountpoint,
-		done ? "none: the mount was aborted" : "run `umount -f` on it as root");
 }
 
 void stuck_mount_abort_if_abandoned(const char *dir)

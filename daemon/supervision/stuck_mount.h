@@ -9,6 +9,9 @@
 
 #include "fs/takeover/journal.h"
 
+/* Aborts the mount of `dir`. Returns what is left for an operator to do, for the log; NULL: there
+ * is no such mount. */
+const char *stuck_mount_abort_at(const char *mountpoint, const char *dir);
 /* Aborts the predecessor's mount if its notifier is left. The caller has claimed `dir`, and will
  * not serve that mount. */
 void stuck_mount_abort(struct journal *j, const char *dir);

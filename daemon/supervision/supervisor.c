@@ -22,6 +22,7 @@
 #include "include/coordfs/clock.h"
 #include "daemon/server/log.h"
 #include "daemon/supervision/handover.h"
+#include "daemon/supervision/last_resort.h"
 #include "daemon/supervision/ready.h"
 #include "daemon/supervision/restart.h"
 #include "daemon/supervision/standby.h"
@@ -85,6 +86,7 @@ struct supervisor {
 	pid_t child;        /* with SUPERVISOR_RUNS */
 	int link;           /* -1: closed */
 	uint64_t period_ms; /* end of the present period of silence; UINT64_MAX: not watched */
+	uint64_t abort_ms;  /* the killed child should have ended by then; UINT64_MAX: none */
 	int silent_periods;
 	int hang_kills;    /* of a loop, since the last progress */
 	uint64_t ready_ms; /* when the child's loop began */
@@ -313,6 +315,14 @@ static bool is_busy(struct supervisor *s)
 	return s->cpu_ns >= before_ns + BUSY_MIN_NS && s->busy_ns < BUSY_MAX_NS;
 }
 
+/* Until then a successor could take the mount over. The holders are signalled at this time. */
+static uint64_t lease_end_ms(const struct supervisor *s)
+{
+	struct journal *j = s->guard.journal != NULL ? s->guard.journal : s->standby.journal;
+
+	return j != NULL ? journal_head(j)->lease.guard_ms : 0;
+}
+
 static void count_silence(struct supervisor *s)
 {
 	if (clock_boot_ms() < s->period_ms) {
@@ -324,6 +334,7 @@ static void count_silence(struct supervisor *s)
 		s->silent_periods--;
 	}
 	if (hangs(s)) {
+		s->abort_ms = MAX(s->period_ms, lease_end_ms(s));
 		s->period_ms = UINT64_MAX;
 		(void)kill(s->child, SIGKILL); /* cannot fail for a child */
 	}
@@ -382,7 +393,7 @@ static void child_ended(struct supervisor *s, int status)
 
 	read_link(s);
 	close_link(s);
-	s->period_ms = UINT64_MAX;
+	s->period_ms = s->abort_ms = UINT64_MAX;
 	if (code == 0) { /* a clean stop: nobody holds a lock any more */
 		guard_close(&s->guard);
 	}
@@ -471,6 +482,7 @@ static void take_back_if_due(struct supervisor *s)
 static bool turn(struct supervisor *s)
 {
 	const uint64_t watchdog_ms = ready_watchdog_ms();
+	const bool child_is_stuck = clock_boot_ms() >= s->abort_ms;
 	uint64_t until_ms;
 
 	if (s->step == SUPERVISOR_STANDS_BY || s->step == SUPERVISOR_ENDS) {
@@ -483,6 +495,11 @@ static bool turn(struct supervisor *s)
 		start_child(s);
 	}
 	until_ms = MIN(watch_holders(s), s->period_ms);
+	if (child_is_stuck) { /* only now: the holders have their signals */
+		s->abort_ms = UINT64_MAX;
+		last_resort(s->child, s->guard.journal, &s->o->server);
+	}
+	until_ms = MIN(until_ms, s->abort_ms);
 	if (s->step == SUPERVISOR_ENDS && s->guard.journal == NULL &&
 		!standby_is_needed(&s->standby)) {
 		return false;
@@ -514,6 +531,7 @@ int supervisor_main(const struct options *o)
 		.standby = {.dir = o->server.dir, .trace = o->server.trace, .warned = true},
 		.link = -1,
 		.period_ms = UINT64_MAX,
+		.abort_ms = UINT64_MAX,
 		.start_periods = START_PERIODS,
 	};
 

@@ -23,3 +23,5 @@ shared_module('mount_slow_load', 'cluster/slow_load.c', c_args: strict_args, nam
   override_options: ['b_sanitize=none'])
 shared_module('mount_ticking_clock', 'queues/ticking_clock.c', c_args: strict_args, name_prefix: '',
   override_options: ['b_sanitize=none'])
+shared_module('mount_planted_hang', 'cluster/planted_hang.c', c_args: strict_args, name_prefix: '',
+  override_options: ['b_sanitize=none'])

@@ -1,0 +1,83 @@
+/*
+ * last_resort.c - finds where a killed coordd waits, and aborts its mount: see last_resort.h.
+ */
+#include "daemon/supervision/last_resort.h"
+
+#include <stdio.h>
+
+#include "include/coordfs/problem.h"
+#include "daemon/supervision/journal_file.h"
+#include "daemon/supervision/stuck_mount.h"
+#include "fs/proc/proc.h"
+
+struct hang {
+	char wchan[64];
+	uint32_t pid; /* at which coordd was looking; 0: none */
+	char command[32];
+};
+
+/* SIGKILL has ended all threads that do not hang. The first one then stays as a zombie. */
+static void find_wait(uint32_t coordd, struct hang *h)
+{
+	struct proc_list threads = {.pid = coordd};
+
+	(void)proc_list_next(&threads); /* or it is empty */
+	for (size_t i = 0; i < threads.n; i++) {
+		if (proc_state(threads.ids[i]) != 'Z' &&
+			proc_read(threads.ids[i], "wchan", h->wchan, sizeof(h->wchan)) > 1) {
+			return;
+		}
+	}
+	(void)snprintf(h->wchan, sizeof(h->wchan), "unknown");
+}
+
+static void find_program(uint32_t tid, struct hang *h)
+{
+	struct core_task task;
+
+	task_of(tid, &task);
+	h->pid = task.pid;
+	(void)snprintf(h->command, sizeof(h->command), "%s", task.command); /* fits */
+}
+
+/* All users may read the status, so it lacks the program's name. */
+static void tell_successor(struct journal_hang *note, const struct hang *h)
+{
+	(void)snprintf(note->text, sizeof(note->text), "in %s%s", h->wchan, /* fits */
+		h->pid != 0 ? FORMAT(48, ", while it looked at process %" PRIu32, h->pid) : "");
+}
+
+void last_resort(pid_t coordd, struct journal *j, const struct server_options *o)
+{
+	struct journal *opened = NULL;
+	const char *next = NULL;
+	struct hang h = {.pid = 0};
+	char command[TRACE_NAME_BYTES(sizeof(h.command))];
+
+	find_wait((uint32_t)coordd, &h);
+	if (j == NULL && journal_file_open(o->dir, &opened) == JOURNAL_FOUND) {
+		j = opened;
+	}
+	if (j != NULL) {
+		struct journal_head *head = journal_head(j);
+
+		find_program(head->hang.looked_at, &h);
+		tell_successor(&head->hang, &h);
+		next = stuck_mount_abort_at(head->notifier.mountpoint, o->dir);
+	}
+	journal_close(opened);
+	TRACE(&o->trace, TRACE_ERROR, "supervisor.stuck",
+		"wchan=%s looked_at=%" PRIu32 " command=%s next=\"%s\"", h.wchan, h.pid,
+		trace_name(command, h.command, strlen(h.command)),
+		next != NULL ? next : "none: there is no mount");
+}
+
+void last_resort_report(struct journal *j, struct core *c)
+{
+	struct journal_hang *note = &journal_head(j)->hang;
+
+	if (note->text[0] != '\0') {
+		core_problem_occurred(c, PROBLEM_COORDD_HUNG, note->text);
+		note->text[0] = '\0';
+	}
+}
