@@ -9,15 +9,14 @@
 #include "fs/proc/door.h"
 
 #define PROCESSES_MAX 16384u /* of a list: limits how long the loop waits; arbitrary */
-#define ID_BYTES 8           /* with its blank */
+#define TEXT_BYTES ((size_t)8 * PROCESSES_MAX) /* an id has seven digits at most, and a blank */
 
 /* A text that was cut may end in a part of an id, which then lacks its blank. */
 static void add_children_of_thread(struct children *list, uint32_t pid, uint32_t tid, char *text)
 {
 	char *end;
 
-	if (proc_read(pid, FORMAT(32, "task/%" PRIu32 "/children", tid), text,
-		    PROCESSES_MAX * ID_BYTES) <= 0) {
+	if (proc_read(pid, FORMAT(32, "task/%" PRIu32 "/children", tid), text, TEXT_BYTES) <= 0) {
 		return;
 	}
 	for (uint32_t child = (uint32_t)strtoul(text, &end, 10);
@@ -30,7 +29,7 @@ static void add_children_of_thread(struct children *list, uint32_t pid, uint32_t
 
 void children_add(struct children *list, uint32_t pid)
 {
-	static char text[PROCESSES_MAX * ID_BYTES];
+	static char text[TEXT_BYTES];
 	struct proc_list threads = {.pid = pid};
 
 	while (pid != PROC_ALL && proc_list_next(&threads)) {

@@ -30,8 +30,10 @@ static int setup(void **state)
 {
 	const pid_t pid = fork();
 
-	while (pid == 0) {
-		pause();
+	if (pid == 0) {
+		for (;;) {
+			pause();
+		}
 	}
 	other = (uint32_t)pid;
 	timed_call_limit(LOOK_MS, TIMED_CALL_LEFT_MAX);
