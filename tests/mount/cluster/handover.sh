@@ -114,6 +114,8 @@ a_forced_release_that_a_killed_coordd_has_missed_is_reported() {
 		"$(lock c broken)" "$(lock 1 broken)" "$work/ready" &
 	program=$!
 	wait_until 20 [ -e "$work/ready" ]
+	# A forced release of a delegated lock would wait for the client. The waiters have ended the delegation of the other lock.
+	wait_until 10 holders_are 1 missed 1
 	kill -STOP "$(node_pid c)"
 	for name in missed broken; do
 		curl -fsS -H "Authorization: Bearer $(cat "$cluster/secret")" -d "{\"op\":\"break\",\"name\":\"$name\"}" \
