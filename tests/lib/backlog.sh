@@ -27,6 +27,21 @@ start_alone() {
 	mkdir -p "$1.mnt"
 	coordd --dir "$1" --mount "$1.mnt" --secret-file "$cluster/secret" --http off --snapshot-log "$LOG" "${@:2}" 2>"$1.log" &
 	pid=$!
+	alone_mount=$1.mnt
+	trap clean_up_alone EXIT
+}
+
+# After a failure, the node still runs. A kill would leave its guard with the mount and the journal, in the way of the next case.
+clean_up_alone() {
+	local - job
+
+	set +x # this trace would push the failure out of the report
+	for job in $(jobs -p); do
+		if [ "$job" = "$pid" ] && kill "$job" 2>/dev/null; then
+			comes_true $((PATIENCE * SLOW * 1000)) is_gone "$job" || umount -l "$alone_mount" || true # it may have no mount
+		fi
+	done
+	case_cleanup
 }
 
 # alone DIR [OPTION...]: the same, and waits until the node is well.

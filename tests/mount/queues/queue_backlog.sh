@@ -159,7 +159,7 @@ a_full_disk_refuses_pushes_and_loses_nothing() {
 a_backlog_that_cannot_be_written_is_a_problem() {
 	local dir=$work/immutable
 	LOG=256K alone "$dir" --id 1 --peers "1=127.0.0.1:$((port + 8))" --worry-after 3s
-	trap 'chattr -i "$work/immutable/backlog" || true; case_cleanup' EXIT
+	trap 'chattr -i "$work/immutable/backlog" || true; clean_up_alone' EXIT
 	if ! chattr +i "$dir/backlog"; then
 		end_alone
 		skip "cannot make a directory immutable"

@@ -88,6 +88,8 @@ has_problem() { jq -e "any(.problems[]; $2)" "$1/status/problems"; } # MOUNT FIL
 
 depth_of() { jq ".queues[] | select(.name == \"$2\") | .depth" "$1/status/queues"; } # MOUNT QUEUE
 
+depth_is() { [ "$(depth_of "$1" "$2")" = "$3" ]; } # MOUNT QUEUE DEPTH
+
 has_no_damage() { ! has_problem "$1" '.kind == "damage" or .kind == "lost messages"'; } # MOUNT
 
 readers_of_all_nodes_get_all_messages_and_the_directories_end_up_whole() {
@@ -149,9 +151,11 @@ a_node_that_nobody_can_help_waits_for_its_files_or_an_operator() {
 	local dir=$work/alone depth count
 	LOG=1G alone "$dir"
 	coordctl --socket "$dir/http.sock" backup "$work/salvaged"
-	dd if="$dir.mnt/queues/jobs@batch" bs=200000 count=4 status=none >/dev/null
-	coordctl --socket "$dir/http.sock" queue push other job
 	depth=$(depth_of "$dir.mnt" jobs)
+	count=$(dd if="$dir.mnt/queues/jobs@batch" bs=200000 count=4 status=none | wc -l)
+	depth=$((depth - count))
+	wait_until "$PATIENCE" depth_is "$dir.mnt" jobs "$depth" # the last batch is acknowledged after dd has ended
+	coordctl --socket "$dir/http.sock" queue push other job
 	end_alone
 	mv "$dir/backlog" "$dir.files"
 	cp -a --sparse=always "$dir" "$dir.bare"
@@ -182,7 +186,7 @@ alone_anew() { alone "$1" --id 1 --peers "1=127.0.0.1:$((port + 8))"; } # DIR
 
 # The snapshot refers to the first messages, and the log has the others.
 files_that_are_put_back_destroy_nothing() {
-	local dir=$work/alone count=$((LINES_AT_FIRST / 2))
+	local dir=$work/put-back count=$((LINES_AT_FIRST / 2))
 	alone_anew "$dir"
 	push_lines "$dir.mnt/queues/jobs" 1 $((count / 2))
 	coordctl --socket "$dir/http.sock" backup "$work/taken"
@@ -202,7 +206,7 @@ files_that_are_put_back_destroy_nothing() {
 
 # Memory holds 8 MiB, and the log is never replaced. The second time, only the snapshot finds the damage.
 the_log_repairs_a_node_that_is_alone() {
-	local dir=$work/alone count=120000
+	local dir=$work/own-log count=120000
 	LOG=1G alone_anew "$dir"
 	push_lines "$dir.mnt/queues/jobs" 1 "$count"
 	rm "$dir/backlog"/*
