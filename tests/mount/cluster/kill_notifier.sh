@@ -25,19 +25,28 @@ tree=$work/tree
 mkdir "$dir"
 umount /sys/fs/fuse/connections 2>/dev/null || true # as in a container; it may not be mounted
 
-serves() { ! is_gone "$(node_pid c)" && timeout $((5 * SLOW)) flock -w 1 "$tree/locks/probe" true; }
+serves() { ! is_gone "$(node_pid c)" && timeout $((5 * SLOW)) flock -w 1 "$tree/locks/probe$first" true; }
 
 end_all() {
 	local pid
 	umount -f -c "$tree" || true # after a failure; it may be busy
 	case_cleanup
-	pid=$(node_pid c 2>/dev/null) && grep -qsF "$dir" "/proc/$pid/cmdline" || return 0
-	kill -KILL "$pid" || true # it may have ended
+	for pid in $(node_pid c 2>/dev/null) $(guards c); do
+		if grep -qsF "$dir" "/proc/$pid/cmdline" && kill -KILL "$pid"; then
+			wait_until 5 is_gone "$pid"
+		fi
+	done
+	umount -l -c "$tree" /sys/fs/fuse/connections || true # either may be gone
 }
 
-# start OPTION...: runs a client, and sets $first to its first process.
+# start OPTION...: runs a client, and sets $first to its first process. Each case begins with a new client. With the same data
+# directory, a client that was killed or that had replaced a dead mount would pass its long TTL on, whatever --ttl says.
 start() {
 	trap end_all EXIT
+	if [ -z "${first:-}" ]; then
+		wipe "$dir"
+		mkdir "$dir"
+	fi
 	: >"$dir/coordd.log"
 	"$COORDFS_COORDD" --dir "$dir" --connect "$servers" --mount "$tree" --ttl $((20 * SLOW))s "$@" 2>>"$dir/coordd.log" &
 	first=$!
@@ -54,6 +63,16 @@ stop() {
 is_replaced() { [ "$(node_pid c)" != "$1" ] && serves; } # PID
 
 is_in_state() { grep -q "^State:.$2" "/proc/$1/status"; } # PID STATE
+
+# The state D alone may be a short wait for the disk or for another processor. So these two also ask where the process waits.
+
+waits_in_fault() { is_in_state "$1" D && grep -q '^-1 ' "/proc/$1/syscall"; } # PID
+
+waits_in_notification() { # PID
+	local call fd
+	read -r call fd _ <"/proc/$1/syscall" && [[ $call == [0-9]* ]] &&
+		[ "$(readlink "/proc/$1/fd/$((fd))")" = /dev/fuse ] && is_in_state "$1" D
+}
 
 write() { echo "$2" | dd of="$(mnt 1)/cache/$1" conv=notrunc,fsync status=none; } # NAME TEXT
 
@@ -84,9 +103,9 @@ make_stuck() { # NAME
 	kill -STOP "$pid"
 	wait_until 5 is_in_state "$pid" T
 	kill -USR1 "$reader"
-	wait_until 5 is_in_state "$reader" D
+	wait_until 5 waits_in_fault "$reader"
 	kill -CONT "$notifier"
-	wait_until 5 is_in_state "$notifier" D
+	wait_until 5 waits_in_notification "$notifier"
 }
 
 all_go_on() { # NAME
@@ -108,14 +127,14 @@ the_successor_answers_the_read_that_the_notifier_waits_for() {
 }
 
 a_successor_that_mounts_anew_aborts_the_old_mount() {
-	mount -t fusectl none /sys/fs/fuse/connections
 	start --lost-signal none --ttl $((3 + SLOW))s
 	make_stuck anew
 	kill -KILL "$pid"
 	wait_until 5 is_gone "$pid"
+	mount -t fusectl none /sys/fs/fuse/connections
 	start --lost-signal none
 	umount /sys/fs/fuse/connections
-	grep 'fs.stuck.*was aborted' "$dir/coordd.log"
+	grep 'fs.stuck.*was aborted' "$dir/coordd.log" # coordd writes that before it opens its session
 	all_go_on anew
 }
 
@@ -155,7 +174,7 @@ make_pruner_stuck() {
 	done
 	exec 3<&- 4<&-
 	kill -CONT "$pruner"
-	wait_until 5 is_in_state "$pruner" D
+	wait_until 5 waits_in_notification "$pruner"
 }
 
 the_successor_frees_the_directory_that_the_pruner_waits_for() {
