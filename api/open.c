@@ -27,7 +27,8 @@ static int open_port(struct api *a, int fd, struct httpd **ret_port, char *err, 
 		.quiet_ms = 620000,
 		.idle_s = 60,
 		.body_mib = API_BODY_MIB,
-		.tls_1_2 = true};
+		.tls_1_2 = true,
+		.reserve = RESERVE_CLUSTER};
 	const struct httpd_events events = api_dispatcher(a);
 
 	*ret_port = httpd_new(a->dues.loop, fd, &limits, &events, &a->o.trace);

@@ -7,6 +7,7 @@ common_sources = files(
   'libcurl.c',
   'lookup.c',
   'proc_stat.c',
+  'reserve.c',
   'roles.c',
   'routes.c',
   'spelling.c',

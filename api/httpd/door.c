@@ -17,6 +17,9 @@
 #define EVENTS_MAX 64      /* the others take microseconds */
 #define NO_FILES_MS 100    /* pause when the process has no more descriptors */
 #define TLS_HANDSHAKE 0x16 /* the type of the first record (RFC 8446, 5.1) */
+/* A connection has this long for its request before it must give up its descriptor. Otherwise the
+ * clients of a burst would expel each other unheard. Arbitrary. */
+#define SPARED_MS 100
 
 /* --- connections ----------------------------------------------------------------------- */
 
@@ -121,6 +124,14 @@ void door_admit(struct httpd *h, int fd)
 	}
 }
 
+/* A connection that stays in the backlog would wake the loop all the time. */
+static void stop_accepting(struct httpd *h)
+{
+	(void)epoll_ctl(h->door_epoll, EPOLL_CTL_DEL, h->listener, NULL);
+	h->deaf = true;
+	(void)uv_timer_start(&h->late, on_late, NO_FILES_MS, 0);
+}
+
 static void accept_one(struct httpd *h)
 {
 	int fd = accept4(h->listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
@@ -128,11 +139,23 @@ static void accept_one(struct httpd *h)
 	if (fd >= 0) {
 		door_admit(h, fd);
 	} else if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
-		/* The connection stays in the backlog, and would wake the loop all the time. */
-		(void)epoll_ctl(h->door_epoll, EPOLL_CTL_DEL, h->listener, NULL);
-		h->deaf = true;
-		(void)uv_timer_start(&h->late, on_late, NO_FILES_MS, 0);
+		stop_accepting(h);
 	}
+}
+
+/* Free a descriptor for the first connection of the backlog, or let that connection wait. */
+static void make_room(struct httpd *h)
+{
+	struct conn *oldest = h->quiet;
+
+	if (oldest == NULL || uv_now(h->loop) < oldest->since_ms + SPARED_MS) {
+		stop_accepting(h);
+		return;
+	}
+	if (oldest->mhd != NULL) {
+		httpd_wake(oldest);
+	}
+	expel(oldest);
 }
 
 /* Give the connection to the daemon for its kind. A client that has hung up in the backlog gets no
@@ -185,10 +208,13 @@ static void on_door(uv_poll_t *poll, int status, int events)
 	for (int i = 0; i < EVENTS_MAX && conns < HTTP_CONNS_MAX &&
 			epoll_wait(h->door_epoll, &e, 1, 0) == 1;
 		i++) {
-		if (e.data.ptr == NULL) {
+		if (e.data.ptr != NULL) {
+			conns += hand_over(h, e.data.ptr, (e.events & EPOLLRDHUP) != 0);
+		} else if (reserve_has_room(h->limits.reserve)) {
 			accept_one(h);
 		} else {
-			conns += hand_over(h, e.data.ptr, (e.events & EPOLLRDHUP) != 0);
+			make_room(h);
+			break; /* libmicrohttpd closes a descriptor only when it runs */
 		}
 	}
 	httpd_run(h);

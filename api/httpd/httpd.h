@@ -19,6 +19,9 @@
  * closed. So silent connections cannot keep out active clients, however many there are. Connections
  * with a complete request have no such time limit, so new requests that may wait must be refused
  * when there are too many of them: see http_is_crowded().
+ *
+ * If only the descriptors of `reserve` are free, a new connection replaces the oldest quiet one.
+ * Without a quiet one, the new connection waits in the kernel's backlog.
  */
 #ifndef COORDFS_API_HTTPD_HTTPD_H
 #define COORDFS_API_HTTPD_HTTPD_H
@@ -28,6 +31,7 @@
 #include <stdint.h>
 #include <uv.h>
 
+#include "common/reserve.h"
 #include "include/coordfs/share.h"
 #include "include/coordfs/trace.h"
 #include "api/httpd/certs.h"
@@ -43,6 +47,7 @@ struct httpd_limits {
 			      answer */
 	unsigned body_mib; /* size of a request's body */
 	bool tls_1_2;      /* besides TLS 1.3 */
+	enum reserve reserve; /* the descriptors that connections leave free */
 };
 
 struct httpd_events {

@@ -325,7 +325,8 @@ static const struct problem_row rows[PROBLEMS_] = {
 		SEEN_BY_MACHINE, "CoordfsNoDescriptors", "0s",
 		"coordd has too many open files: new connections wait",
 		"raise its limit for open files, such as LimitNOFILE=",
-		.cause = "within `--worry-after`, coordd had reached its limit for open files"},
+		.cause = "within `--worry-after`, coordd had reached its limit for open files, "
+			 "or the reserve below that limit"},
 	[PROBLEM_MOUNT_MOVED] = {"mount_moved", "machine", "node", PROBLEM_CRITICAL,
 		SEEN_BY_MACHINE, "CoordfsMountMoved", "0s",
 		"coordd cannot reach its own mount: programs may not find the tree, and some calls "

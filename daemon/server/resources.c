@@ -1,12 +1,11 @@
 /*
- * resources.c - tries to start threads and to open a file, and reads the limits of cgroups.
+ * resources.c - tries to start threads, and reads the limits of cgroups.
  */
 #include "daemon/server/resources.h"
 
 #include <limits.h>
 #include <pthread.h>
 #include <stdio.h>
-#include <sys/eventfd.h>
 
 #include "common/files.h"
 #include "common/format.h"
@@ -37,13 +36,6 @@ bool resources_allow_threads(void)
 		(void)pthread_join(threads[i], NULL); /* it is joinable */
 	}
 	return started == THREADS;
-}
-
-bool resources_allow_descriptor(void)
-{
-	CLEANUP(closep) const int fd = eventfd(0, EFD_CLOEXEC);
-
-	return fd >= 0;
 }
 
 static uint64_t limit_in(const char *top, const char *cgroup, const char *name)

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "common/format.h"
+#include "common/reserve.h"
 #include "include/coordfs/clock.h"
 #include "include/coordfs/cluster_time.h"
 #include "include/coordfs/problem.h"
@@ -28,7 +29,6 @@
 #include "daemon/net/members_http.h"
 #include "daemon/net/peers/peers.h"
 #include "daemon/net/redis/redis.h"
-#include "daemon/server/resources.h"
 #include "daemon/disk/snapshots/snapshots.h"
 #include "daemon/disk/space.h"
 #include "daemon/server/start.h"
@@ -320,7 +320,7 @@ static void check_machine(struct server *s)
 	report_secret(s);
 	report_settings(s);
 	report_fallback(s);
-	if (!resources_allow_descriptor()) {
+	if (!reserve_has_room(RESERVE_CLUSTER)) {
 		core_problem_occurred(c, PROBLEM_NO_DESCRIPTORS, NULL);
 	}
 }

@@ -18,8 +18,12 @@
 #include "daemon/net/secret.h"
 
 /* Strangers have `quiet_ms` for their first byte, and as long for the rest of the header. */
-static const struct httpd_limits limits = {
-	.conns_max = 1024, .quiet_max = 256, .quiet_ms = 10000, .idle_s = 10, .body_mib = 1};
+static const struct httpd_limits limits = {.conns_max = 1024,
+	.quiet_max = 256,
+	.quiet_ms = 10000,
+	.idle_s = 10,
+	.body_mib = 1,
+	.reserve = RESERVE_OWN_WORK};
 
 #define DENIAL_EVERY_MS 1000
 #define DENIED_PATH_MAX 64u
