@@ -13,7 +13,7 @@
 #include "daemon/supervision/old_release.h"
 #include "daemon/supervision/stuck_mount.h"
 #include "fs/fs.h"
-#include "fs/proc/door.h"
+#include "fs/proc/procfs.h"
 #include "fs/takeover/guard.h"
 #include "fs/takeover/keeper.h"
 #include "fs/takeover/socket.h"

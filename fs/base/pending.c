@@ -10,7 +10,7 @@
 
 #include "include/coordfs/clock.h"
 #include "include/coordfs/util.h"
-#include "fs/proc/door.h"
+#include "fs/proc/procfs.h"
 
 /* The caller of these requests sleeps until the answer, and no execve(2) of its process can close
  * files before that. A FLUSH may come from that execve(2), and a READ or WRITE may be asynchronous.

@@ -16,7 +16,7 @@
 #include "fs/locks/names.h"
 #include "fs/locks/op.h"
 #include "fs/locks/record.h"
-#include "fs/proc/door.h"
+#include "fs/proc/procfs.h"
 #include "fs/proc/sharers.h"
 #include "fs/proc/task.h"
 #include "fs/proc/timed_call.h"

@@ -6,7 +6,7 @@
 #include <inttypes.h>
 
 #include "common/format.h"
-#include "fs/proc/door.h"
+#include "fs/proc/procfs.h"
 
 #define PROCESSES_MAX 16384u /* of a list: limits how long the loop waits; arbitrary */
 #define TEXT_BYTES ((size_t)8 * PROCESSES_MAX) /* an id has seven digits at most, and a blank */

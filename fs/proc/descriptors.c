@@ -14,7 +14,7 @@
 
 #include "common/files.h"
 #include "common/format.h"
-#include "fs/proc/door.h"
+#include "fs/proc/procfs.h"
 #include "fs/proc/timed_call.h"
 
 #define TIMEOUTS_MAX 8 /* of a search in one process; arbitrary */

@@ -10,7 +10,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "fs/proc/door.h"
+#include "fs/proc/procfs.h"
 
 /* The calls that can wait for a lock that the kernel has for a file. */
 enum killed_call {

@@ -12,7 +12,7 @@
 #include <sys/utsname.h>
 
 #include "common/files.h"
-#include "fs/proc/door.h"
+#include "fs/proc/procfs.h"
 #include "fs/proc/task.h"
 #include "fs/proc/timed_call.h"
 

@@ -1,5 +1,5 @@
 /*
- * proc.h - parses files in /proc, for the files of this folder. door.h opens them.
+ * proc.h - parses files in /proc, for the files of this folder. procfs.h opens them.
  */
 #ifndef COORDFS_FS_PROC_H
 #define COORDFS_FS_PROC_H
@@ -9,7 +9,7 @@
 
 #include "common/format.h"
 #include "common/proc_stat.h"
-#include "fs/proc/door.h"
+#include "fs/proc/procfs.h"
 #include "fs/proc/task.h"
 
 /* A zombie, which no signal reaches. */

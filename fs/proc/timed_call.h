@@ -1,7 +1,7 @@
 /*
  * timed_call.h - makes a look at another process in a child, the inspector, under a time limit.
  *
- * door.h says which looks can block. Some of them are not even ended by SIGKILL. A thread in such a
+ * procfs.h says which looks can block. Some of them are not even ended by SIGKILL. A thread in such a
  * look would keep coordd from its exit and its execve(2), so the inspector is a process. It shares
  * the memory of its parent, but no descriptors.
  */

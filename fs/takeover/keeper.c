@@ -19,7 +19,7 @@
 #include "include/coordfs/clock.h"
 #include "include/coordfs/util.h"
 #include "fs/takeover/guard.h"
-#include "fs/proc/door.h"
+#include "fs/proc/procfs.h"
 #include "fs/proc/task.h"
 #include "fs/takeover/parent.h"
 #include "fs/takeover/socket.h"

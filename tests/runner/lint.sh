@@ -9,7 +9,7 @@ PATH=$PATH:$PWD/build-actionlint/bin # see .ci/run
 declare -A LINTERS=(
 	[clang_format]='100 \.[ch]$'
 	[includes]='1000 \.[ch]$'
-	[proc_door]='1000 ^(api|common|core|daemon|fs|include)/.*\.[ch]$'
+	[procfs]='1000 ^(api|common|core|daemon|fs|include)/.*\.[ch]$'
 	[unit_list]='1000 _test\.c$'
 	[mount_lists]='1 ^tests/mount/lists\.sh$'
 	[repeatable]='1 ^fs/mount/dispatch\.c$'
@@ -38,7 +38,7 @@ declare -A LINTERS=(
 )
 
 # The fast linters need no package of their own.
-FAST_LINTERS="includes proc_door unit_list mount_lists repeatable draws calls empty_checks guarantees guesses old_releases mirrors markdown"
+FAST_LINTERS="includes procfs unit_list mount_lists repeatable draws calls empty_checks guarantees guesses old_releases mirrors markdown"
 FAST_LINTERS+=" message_types messages advice examples"
 SLOW_LINTERS="clang_format manual flake8 mypy eslint tsc site clang_tidy" # and one of the two for shell scripts
 ! command -v actionlint >/dev/null || SLOW_LINTERS+=" actionlint"
@@ -49,14 +49,14 @@ lint_clang_format() { clang-format --dry-run --Werror "$@"; }
 
 lint_includes() { python3 -S tests/includes.py "$@"; }
 
-# A look at another process can wait for that process, and so for the mount: see fs/proc/door.h. Only the door, and the inspector's
+# A look at another process can wait for that process, and so for the mount: see fs/proc/procfs.h. Only procfs.c, and the inspector's
 # parent in timed_call.c, may name anything in /proc but the files of the system and of the process itself.
-lint_proc_door() {
+lint_procfs() {
 	local path='"/proc(?!/(self|thread-self|sys|net)\b|/", \d+\) == 0| [a-z])' rc=0
 
-	grep -H -n -P --exclude=door.c --exclude=timed_call.c "$path|SYS_(kcmp|pidfd_getfd)|\b(pidfd_getfd|process_vm_readv|ptrace)\(" "$@" |
+	grep -H -n -P --exclude=procfs.c --exclude=timed_call.c "$path|SYS_(kcmp|pidfd_getfd)|\b(pidfd_getfd|process_vm_readv|ptrace)\(" "$@" |
 		grep -v -P '^[^:]+:\d+:\s*/?\*' || rc=$?
-	[ "$rc" != 0 ] || echo "look at other processes only through fs/proc/door.h"
+	[ "$rc" != 0 ] || echo "look at other processes only through fs/proc/procfs.h"
 	[ "$rc" = 1 ]
 }
 

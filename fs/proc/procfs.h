@@ -1,5 +1,5 @@
 /*
- * door.h - the only way to the files of other processes in /proc, which a linter checks.
+ * procfs.h - the only way to the files of other processes in /proc, which a linter checks.
  *
  * A program can hold a lock of the kernel while it waits for this mount, or for another file system
  * that hangs. If the loop or the guard waited for that lock, both could wait for ever. So each file
@@ -15,8 +15,8 @@
  *
  * The inspector is the process of timed_call.h. No function here allocates memory.
  */
-#ifndef COORDFS_FS_PROC_DOOR_H
-#define COORDFS_FS_PROC_DOOR_H
+#ifndef COORDFS_FS_PROC_PROCFS_H
+#define COORDFS_FS_PROC_PROCFS_H
 
 #include <stdbool.h>
 #include <stdint.h>

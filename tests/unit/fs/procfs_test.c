@@ -1,5 +1,5 @@
 /*
- * door_test.c - only the inspector makes looks that can block, and one that blocks harms nobody.
+ * procfs_test.c - only the inspector makes looks that can block, and one that blocks harms nobody.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -47,7 +47,7 @@ static int teardown(void **state)
 	return waitpid((pid_t)other, NULL, 0) < 0;
 }
 
-/* --- the door --------------------------------------------------------------------------------- */
+/* --- procfs.c --------------------------------------------------------------------------------- */
 
 static bool can_read(uint32_t id, const char *file)
 {

@@ -1,7 +1,7 @@
 /*
- * door.c - decides who may open a file of another process in /proc, and opens it: see door.h.
+ * procfs.c - decides who may open a file of another process in /proc, and opens it: see procfs.h.
  */
-#include "fs/proc/door.h"
+#include "fs/proc/procfs.h"
 
 #include <ctype.h>
 #include <dirent.h>
