@@ -88,6 +88,7 @@ environment:
   COORDFS_INSTALL, COORDFS_DAYS, COORDFS_ROOT   see tests/mount/tools/manual.sh, week.sh, tests/lib/blocks.sh
   COORDFS_OLDER     see tests/mount/cluster/upgrade.sh
   COORDFS_SCENARIOS, COORDFS_STRIDE   see tests/mount/cluster/kill_steps.sh, tests/mount/inotify/inotify_kills.sh
+  COORDFS_KINDS     see tests/mount/cluster/blocked_programs.sh
   COORDFS_LINK, COORDFS_LINK_MB   see tests/mount/cluster/slow_link.sh
   COORDFS_CATCH_UP_S  see tests/mount/cluster/catching_up.sh
   COORDFS_HANGS     see tests/mount/cluster/pause_node.sh
