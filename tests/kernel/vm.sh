@@ -8,7 +8,8 @@
 # behave as on a small real machine, however slow the emulation is, and however busy the host.
 #
 #   COORDFS_BUILD   the kernel is unpacked once into kernel/ of this directory (default build)
-#   COORDFS_KERNEL  the file of a kernel package (default: download the one that linux-image-amd64 depends on)
+#   COORDFS_KERNEL  the file of a kernel package, or the name of one to download (default: the one that linux-image-amd64
+#                   depends on)
 #   COORDFS_ROOT    a system for arm64, which is then the machine's root. Of the host's files it has only the present
 #                   directory. arm64.sh sets this
 
@@ -30,9 +31,9 @@ trap cleanup EXIT
 trap 'exit 130' INT TERM
 
 download() {
-	local name
+	local name=${COORDFS_KERNEL:-}
 
-	name=$(apt-cache depends linux-image-amd64 | awk '$1 == "Depends:" && $2 ~ /^linux-image-/ && !n++ { print $2 }')
+	[ -n "$name" ] || name=$(apt-cache depends linux-image-amd64 | awk '$1 == "Depends:" && $2 ~ /^linux-image-/ && !n++ { print $2 }')
 	(cd "$work" && apt-get -qq -o APT::Sandbox::User="$(id -un)" download "${name:?apt does not know linux-image-amd64: run apt-get update}")
 }
 
@@ -45,9 +46,14 @@ uncompress() { # VMLINUZ
 }
 
 unpack() {
-	[ -n "${COORDFS_KERNEL:-}" ] || download
+	local package=${COORDFS_KERNEL:-}
+
+	if [[ $package != *.deb && ! -f $package ]]; then
+		download
+		package=$(echo "$work"/*.deb)
+	fi
 	rm -rf "$kernel.part"
-	dpkg-deb -x "${COORDFS_KERNEL:-$(echo "$work"/*.deb)}" "$kernel.part"
+	dpkg-deb -x "$package" "$kernel.part"
 	[ -e "$kernel.part/lib" ] || ln -s usr/lib "$kernel.part/lib"
 	# Most of the package, and of depmod's time, is for hardware that the machine does not have.
 	rm -rf "$kernel.part"/lib/modules/*/kernel/{sound,drivers/{gpu,media,scsi,infiniband,net/{ethernet,wireless}}}
