@@ -163,6 +163,7 @@ a_forced_release_signals_all_holders() {
 	gather
 	expect break_locks
 	expect answers
+	expect meet_plainly grant_of_flock grant_by_http close_of_half_a_line pop_and_end_of_a_worker wait_for_a_lock open_during_a_search
 }
 
 # Checks C22, L6.

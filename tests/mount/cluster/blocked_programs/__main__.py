@@ -36,6 +36,10 @@ class Commands:
         name, caller = cell.split("/")
         cells.meet(occasion, self.kinds[name], caller, self.hanging, self.probe)
 
+    def meet_plainly(self, *occasions):
+        for occasion in occasions:
+            cells.meet_plainly(occasion)
+
     def gather(self, coordd):
         """Only pollers wait for a running coordd again and again. The other kinds need one that is "stopped"."""
         self.crowd = Crowd([kind for kind in self.kinds.values()

@@ -1,9 +1,9 @@
 """cells.py - one blocked program meets one occasion, while coordd runs."""
 import os
+import signal
 
 import occasions
 from kinds import CLOSERS, POLLERS
-from nodes import HERE, take
 from processes import Event, kill, spawn
 from programs import Program, new_name
 
@@ -15,14 +15,23 @@ def callers(kind):
     return ["itself", "child"] if kind.goes_on() else ["child"]
 
 
-def use_a_lock(done):
-    os.close(take(HERE, new_name()))
-    done.set()
+def meet_plainly(occasion):
+    """A program that is not blocked."""
+    done = Event()
+
+    def run():
+        os.setpgid(0, 0)
+        signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+        list(getattr(occasions, occasion)(new_name()))
+        done.set()
+    pid = spawn(run)
+    done.wait(f"{occasion} of a plain program")
+    kill(-pid)
 
 
 def meet(occasion, kind, caller, hanging, probe):
     steps = getattr(occasions, occasion)(new_name())
-    go, done, unrelated = Event(), Event(), Event()
+    go, done = Event(), Event()
 
     def ask():
         go.wait()
@@ -45,5 +54,4 @@ def meet(occasion, kind, caller, hanging, probe):
     assert done.wait("the request is answered"), "the request has a wrong result"
     probe.is_answered()
     kill(-program.pid)
-    spawn(use_a_lock, unrelated)
-    unrelated.wait("another program gets a lock")
+    meet_plainly("grant_of_flock")

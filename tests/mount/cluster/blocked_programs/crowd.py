@@ -4,7 +4,7 @@ import os
 import threading
 
 import node_socket
-from kinds import Kind, exits, polls_by_epoll
+from kinds import Kind, closes_files_in_execve, exits, polls_by_epoll
 from nodes import HERE, SOCKET, THERE, open_lock, post, take
 from processes import LIMIT_S, Event, children, has_ended, has_signal, rest, spawn
 from programs import Program, new_name
@@ -23,12 +23,12 @@ def hold(name):
 
 class Crowd:
     def __init__(self, kinds, hanging):
-        self.hanging = hanging
+        self.kinds, self.hanging = kinds, hanging
         self.programs = []
         self.locks = {}  # for each name, the pids that have its open file, by their descriptions
         for kind in kinds:
             self.add_holder(kind)
-            self.add_heir(kind)
+            self.add_inheritor(kind)
         if (stuck := Kind(polls_by_epoll, is_here=False)) in kinds:
             for _ in range(STUCK):
                 self.add(stuck)
@@ -49,7 +49,7 @@ class Crowd:
             self.add(kind, lambda: open_lock(HERE, name))
         self.locks[name] = {f"a holder that {kind}": pid, f"the child of a holder that {kind}": child.wait()}
 
-    def add_heir(self, kind):
+    def add_inheritor(self, kind):
         name, parent = new_name(), Event()
 
         def inherit():
@@ -112,8 +112,14 @@ class Crowd:
         assert comes_true(lambda: not lacking(), seconds=LIMIT_S), "no signal: " + "; ".join(lacking())
 
     def start_a_search(self):
-        """Leaves coordd with looks that are stuck. It finds the child only after it has passed all the others."""
-        locks, self.locks = self.locks, {}
+        """Further programs that hang lose their locks, which leaves coordd with looks that are stuck."""
+        kept, self.locks, first = self.locks, {}, len(self.programs)
+        for kind in self.kinds:
+            if not kind.is_here and kind.wait in (polls_by_epoll, closes_files_in_execve):
+                self.add_holder(kind)
+                self.add_inheritor(kind)
         self.add_orphan()
+        for program in self.programs[first:]:
+            program.block()
         self.break_locks()
-        self.locks = locks
+        self.locks = kept

@@ -105,16 +105,22 @@ def pop_by_http(name):
 
 
 def http_request_of_another_user(name):
-    """Only a descendant of the holder may write the lock's value. Any answer will do: a refusal is the safe side."""
-    connection = node_socket.connect(SOCKET)
-    post(connection, "/lock/acquire", lock_id=name, client_id=name)
+    """Only a descendant of the holder may write the lock's value, so coordd looks at the caller's ancestors."""
+    held = Event()
+
+    def hold():
+        post(node_socket.connect(SOCKET), "/lock/acquire", lock_id=name, client_id=name)
+        held.set()
+        rest()
+    spawn(hold)
+    held.wait("another program gets a lock")
     os.seteuid(NOBODY)
     other = node_socket.connect(SOCKET)
     os.seteuid(0)
     yield
     other.request("POST", "/lock/write", f'{{"lock_id": "{name}", "client_id": "{name}", "value": "new"}}')
-    assert other.getresponse().status in (200, 403)
-    post(connection, "/lock/release", lock_id=name, client_id=name)
+    assert other.getresponse().status == 403
+    post(node_socket.connect(SOCKET), "/lock/release", lock_id=name, client_id=name)
 
 
 def wait_for_a_lock(name):
