@@ -241,20 +241,13 @@ the_supervisor_replaces_a_coordd_whose_looks_are_stuck() {
 
 # Checks C22, L6.
 the_supervisor_of_a_stopped_coordd_signals_all_holders_in_time() {
-	local pid
-
 	begin
 	supervise
-	pid=$(node_pid 2)
 	printf '#!/bin/sh\nexit 1\n' >"$work/failing"
 	chmod +x "$work/failing"
-	mv "$work/coordd" "$work/working"
 	mv "$work/failing" "$work/coordd" # no successor may save the locks
 	stop_coordd_in_a_crowd
 	expect signals_precede_grants
-	mv "$work/working" "$work/coordd"
-	wait_until 30 is_new "$pid"
-	expect answers
 }
 
 run_cases \

@@ -8,13 +8,14 @@ import os
 import re
 import signal
 import sys
+import traceback
 
 import cells
 from crowd import Crowd
 from hanging_mount import HangingMount
 from kinds import KINDS, POLLERS, WAITS, obstacle
 from nodes import Probe
-from processes import children, kill, libc
+from processes import ENDING_SIGNALS, children, kill, libc
 
 PR_SET_CHILD_SUBREAPER = 36
 
@@ -62,12 +63,19 @@ def kill_descendants(pid):
         kill(child)
 
 
+def end():
+    for _ in range(2):  # a program may have been starting another
+        kill_descendants(os.getpid())
+    os._exit(0)
+
+
 def main():
     lines, answers = os.fdopen(os.dup(0)), os.fdopen(os.dup(1), "w", buffering=1)
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
     os.dup2(2, 1)
     libc.prctl(PR_SET_CHILD_SUBREAPER, 1)
-    signal.signal(signal.SIGINT, signal.SIG_IGN)
+    for number in ENDING_SIGNALS:
+        signal.signal(number, lambda *_: end())
     try:
         commands = Commands()
         for line in lines:
@@ -76,10 +84,9 @@ def main():
                 print("ok", getattr(commands, name)(*args) or "", file=answers)
             except (AssertionError, OSError) as error:
                 print("no", error, file=answers)
-    finally:
-        for _ in range(2):  # a program may have been starting another
-            kill_descendants(os.getpid())
-    os._exit(0)
+    except Exception:
+        traceback.print_exc()
+    end()
 
 
 main()

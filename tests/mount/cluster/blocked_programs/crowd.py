@@ -62,7 +62,7 @@ class Crowd:
 
     def add_flock(self):
         name = new_name()
-        pid = spawn(os.execvp, "flock", ["flock", f"{HERE}/locks/{name}", "sleep", "infinity"])
+        pid = spawn(os.execvp, "flock", ["flock", f"{HERE}/locks/{name}", "sleep", "1000"])
         assert comes_true(children, pid, seconds=LIMIT_S), "flock(1) starts no command"
         self.locks[name] = {"flock(1)": pid, "the command of flock(1)": children(pid)[0]}
 

@@ -109,7 +109,7 @@ def closes_files_in_execve(files):
     """Some kernels, such as 6.1.187, hold exec_update_lock meanwhile, which many files in /proc/PID need."""
     open_to_close(files)
     yield
-    os.execv("/bin/sleep", ["sleep", "infinity"])
+    os.execv("/bin/sleep", ["sleep", "1000"])
 
 
 def exits(files):

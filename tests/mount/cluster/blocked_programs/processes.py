@@ -12,6 +12,7 @@ import traceback
 
 SLOW = int(os.environ.get("COORDFS_SLOW", "1"))
 LIMIT_S = 5 * SLOW
+ENDING_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 GONE = (FileNotFoundError, ProcessLookupError)
 
 libc = ctypes.CDLL(None, use_errno=True)  # unlike some calls of `os`, its calls let other threads run
@@ -28,6 +29,8 @@ def spawn(function, *args):
     pid = os.fork()
     if pid == 0:
         try:
+            for number in ENDING_SIGNALS:
+                signal.signal(number, signal.SIG_DFL)
             function(*args)
             os._exit(0)
         except BaseException:

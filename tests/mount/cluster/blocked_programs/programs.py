@@ -35,7 +35,7 @@ class Program:
             return Files(directory, f"{directory}/file", f"{directory}/closed")
         directory = f"{HERE}/cache/{self.name}.d"
         os.mkdir(f"{THERE}/cache/{self.name}.d")
-        write(f"{THERE}/cache/{self.name}.d/file", b"#!/bin/sh\nexec sleep infinity\n")
+        write(f"{THERE}/cache/{self.name}.d/file", b"#!/bin/sh\nexec sleep 1000\n")
         return Files(directory, f"{directory}/file", f"{directory}/file", CLOSES, self.pause_s)
 
     def run(self, before, after):
