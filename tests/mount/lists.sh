@@ -48,5 +48,6 @@ LONGEST="whole_week week clean_container containers package debian_kernel archiv
 	cache_basic store_queues mount_cluster leader_kill record_locks queue_programs queue_whole proxies_quiet clients coordctl options problems
 	partition cron readme_tour no_mount api_leases flock_death name_locks cache_durability queue_jobs programs_flock"
 
-# They build coordfs, which keeps processors busy for minutes, so they get at most half of the processors.
-HEAVY="clean_container link_time package upgrade upgrade_leased"
+# They build coordfs, which keeps processors busy for minutes, so they get at most half of the processors. blocked_programs takes turns
+# with them, because its programs can hang a coordd of an older release.
+HEAVY="blocked_programs clean_container link_time package upgrade upgrade_leased"
