@@ -5,9 +5,9 @@
  * cannot be seen (other pid namespace, hidepid, ended) is a task with pid 0 or start 0, which
  * equals no other.
  *
- * A blocked process may be unreadable in /proc (procfs.h), and finding that out takes a bounded time.
- * Unless a function says otherwise, such a process counts as one that cannot be seen. "A thread
- * that asks" below means a thread that waits for our answer to a request.
+ * A blocked process may be unreadable in /proc (procfs.h), and finding that out takes a bounded
+ * time. Unless a function says otherwise, such a process counts as one that cannot be seen. "A
+ * thread that asks" below means a thread that waits for our answer to a request.
  */
 #ifndef COORDFS_FS_TASK_H
 #define COORDFS_FS_TASK_H

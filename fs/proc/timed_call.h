@@ -1,9 +1,9 @@
 /*
  * timed_call.h - makes a look at another process in a child, the inspector, under a time limit.
  *
- * procfs.h says which looks can block. Some of them are not even ended by SIGKILL. A thread in such a
- * look would keep coordd from its exit and its execve(2), so the inspector is a process. It shares
- * the memory of its parent, but no descriptors.
+ * procfs.h says which looks can block. Some of them are not even ended by SIGKILL. A thread in such
+ * a look would keep coordd from its exit and its execve(2), so the inspector is a process. It
+ * shares the memory of its parent, but no descriptors.
  */
 #ifndef COORDFS_FS_TIMED_CALL_H
 #define COORDFS_FS_TIMED_CALL_H
