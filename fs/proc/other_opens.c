@@ -120,9 +120,7 @@ static void find_unwitnessed(struct file_opens *f)
  * that has asked for a lock through its open is still waiting. */
 static bool may_have_only_lost(const struct file_opens *f, const struct witness *w)
 {
-	const struct known_process *p = TABLE_FIND(f->descendants, w->pid);
-
-	return p != NULL && p->may_have_closed && !w->has_asked;
+	return TABLE_FIND(f->descendants, w->pid) != NULL && !w->has_asked;
 }
 
 static void examine(struct file_opens *f)
@@ -174,8 +172,8 @@ static bool is_too_old_to_inherit(uint32_t pid, const struct open_file *o)
 }
 
 /* Notes those of `children` that were started since the open, and all processes below them. */
-static void note_descendants(struct file_opens *f, const struct children *children,
-	const struct open_file *lost, bool may_have_closed)
+static void note_descendants(
+	struct file_opens *f, const struct children *children, const struct open_file *lost)
 {
 	struct children list = {0};
 
@@ -186,17 +184,17 @@ static void note_descendants(struct file_opens *f, const struct children *childr
 
 		if (TABLE_FIND(f->descendants, pid) == NULL &&
 			(!is_child || !is_too_old_to_inherit(pid, lost))) {
-			TABLE_NEW(f->descendants, pid, pid)->may_have_closed = may_have_closed;
+			(void)TABLE_NEW(f->descendants, pid, pid); /* a set */
 			children_add(&list, pid);
 		}
 	}
 	free(list.all);
 }
 
-void other_opens_add_holder(struct file_opens *f, const struct known_open *lost, bool is_outdated)
+void other_opens_add_holder(struct file_opens *f, const struct known_open *lost)
 {
-	TABLE_GET(f->descendants, pid, lost->holder)->may_have_closed = true; /* at its signal */
-	note_descendants(f, &lost->children, &lost->is, is_outdated);
+	(void)TABLE_GET(f->descendants, pid, lost->holder); /* a set */
+	note_descendants(f, &lost->children, &lost->is);
 	other_opens_reset(f);
 }
 
@@ -234,7 +232,7 @@ static bool surely_has(struct file_opens *f, uint32_t pid, const struct open_fil
 		return false;
 	}
 	children_add(&children, pid);
-	note_descendants(f, &children, lost, false);
+	note_descendants(f, &children, lost);
 	free(children.all);
 	return true;
 }

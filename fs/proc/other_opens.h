@@ -30,7 +30,6 @@ struct known_open {
 
 struct known_process {
 	uint32_t pid;
-	bool may_have_closed; /* another open of the file, since that was recorded */
 	UT_hash_handle hh;
 };
 
@@ -53,9 +52,8 @@ struct file_opens {
 void other_opens_lose(struct file_opens *f, const struct open_file *open);
 /* Forgets the witnesses. */
 void other_opens_reset(struct file_opens *f);
-/* Takes in the holder of a lost open, and its descendants. `is_outdated`: those may have closed
- * opens that are still recorded. */
-void other_opens_add_holder(struct file_opens *f, const struct known_open *lost, bool is_outdated);
+/* Takes in the holder of a lost open, and its descendants. */
+void other_opens_add_holder(struct file_opens *f, const struct known_open *lost);
 /* Does this descriptor of the file belong to an open that is not lost? */
 bool other_opens_have(struct file_opens *f, const struct proc_descriptor *d);
 

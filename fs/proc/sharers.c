@@ -31,7 +31,6 @@ struct known_mount {
 
 struct sharers {
 	bool dead_mount;
-	bool is_outdated;
 	struct known_open *opens; /* uthash; owned, like the next four */
 	struct file_opens *files;
 	struct known_mount *mounts;
@@ -334,11 +333,6 @@ void sharers_adopt(struct sharers *s, uint32_t pid)
 	}
 }
 
-void sharers_are_outdated(struct sharers *s)
-{
-	s->is_outdated = true;
-}
-
 /* NULL: the open has no such number, or all opens of that file are lost. */
 static struct file_opens *mixed_file(const struct sharers *s, const struct known_open *o, size_t i)
 {
@@ -379,7 +373,7 @@ static void take_holders(struct sharers *s)
 			struct file_opens *f = mixed_file(s, o, i);
 
 			if (f != NULL) {
-				other_opens_add_holder(f, o, s->is_outdated);
+				other_opens_add_holder(f, o);
 			}
 		}
 	}

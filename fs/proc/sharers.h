@@ -53,8 +53,6 @@ void sharers_lose(struct sharers *s, uint64_t id);
 bool sharers_expect(struct sharers *s, const uint64_t inos[2]);
 /* Counts the holder's descriptors of such files as lost, or those of all locks on a dead mount. */
 void sharers_adopt(struct sharers *s, uint32_t pid);
-/* The opens were recorded a while ago, and some may have been closed since. */
-void sharers_are_outdated(struct sharers *s);
 /* Call this before a holder gets its signal, while it has its children. It cannot block. */
 void sharers_note_holders(struct sharers *s);
 

@@ -84,7 +84,6 @@ static struct sharers *begin_search(struct signaller *s, uint64_t due_ms)
 {
 	struct sharers *sharers = signaller_search(s, false);
 
-	sharers_are_outdated(sharers); /* coordd has not heard of the latest closes */
 	for (uint32_t i = 0; i < journal_head(s->journal)->n_holders; i++) {
 		struct journal_holder *h = &journal_holders(s->journal)[i];
 

@@ -57,6 +57,16 @@ a_coordd_without_a_free_descriptor_tells_the_command() {
 	grep "fs.signal pid=$!" "$cluster/node1/coordd.log"
 }
 
+# The command's own open lives on in its child, and the command has only the holder's left.
+a_command_that_has_passed_its_own_open_on_is_told() {
+	flock "$(lock 1 passed)" bash -c "exec 8<$(lock 1 passed); sh -c '$(sleeper heir)' & exec 8<&-; $(sleeper passer)" &
+	wait_until 10 is_there heir
+	wait_until 10 is_there passer
+	breaks passed
+	wait_until 10 ended passer
+	wait_until 10 ended heir
+}
+
 # The same is true of locks on values.
 the_command_of_flock_is_told_when_the_session_is_lost() {
 	local value=$cluster/mnt1/cache/value
@@ -392,6 +402,7 @@ run_cases \
 	a_later_open_does_not_hide_a_daemon \
 	all_ways_to_inherit_count \
 	who_has_it_is_named \
+	a_command_that_has_passed_its_own_open_on_is_told \
 	a_coordd_without_a_free_descriptor_tells_the_command \
 	a_lock_that_was_a_file_is_found \
 	a_lock_that_was_renamed_is_found \
