@@ -121,7 +121,8 @@ ssize_t proc_read(uint32_t id, const char *file, char *buf, size_t size)
 	note_look(id);
 	len = file_read(path, buf, size);
 	note_look(0);
-	return len < 0 && errno == EMFILE ? read_timed(path, buf, size) : len;
+	return len < 0 && errno == EMFILE && id != (uint32_t)getpid() ? read_timed(path, buf, size)
+								      : len;
 }
 
 /* --- directories ------------------------------------------------------------------------------ */

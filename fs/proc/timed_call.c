@@ -40,8 +40,7 @@ static unsigned blocked_ms = 50; /* arbitrary */
 
 struct inspector {
 	atomic_int refs; /* `kept`, and the thread */
-	pid_t parent;
-	atomic_int pid; /* 0: it has not begun, or has been reaped */
+	atomic_int pid;  /* 0: it has not begun, or has been reaped */
 	atomic_bool is_left;
 	atomic_bool has_ended;
 	sem_t asked;
@@ -50,9 +49,10 @@ struct inspector {
 	_Alignas(16) char arg[TIMED_CALL_BYTES];
 };
 
-static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER; /* for the next two */
+static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER; /* for the next three */
 static struct inspector *kept;                            /* NULL: there is none */
 static uint64_t hurry_until_ms;
+static _Atomic pid_t owner;     /* of the inspectors; 0: there was none yet */
 static atomic_int n_inspectors; /* with those that are left behind */
 static int left_max = TIMED_CALL_LEFT_MAX;
 static _Thread_local bool is_inside;
@@ -72,11 +72,11 @@ static int run_process(void *arg)
 {
 	struct inspector *i = arg;
 
-	if (prctl(PR_SET_PDEATHSIG, SIGKILL) < 0 || getppid() != i->parent) {
+	if (prctl(PR_SET_PDEATHSIG, SIGKILL) < 0 || getppid() != owner) {
 		return 1;
 	}
-	(void)close_range(0, ~0u, CLOSE_RANGE_UNSHARE); /* or it shares them, as a thread would */
-	(void)prctl(PR_SET_NAME, INSPECTOR_NAME);       /* cannot fail */
+	(void)close_range(STDERR_FILENO + 1, ~0u, CLOSE_RANGE_UNSHARE); /* or it shares them */
+	(void)prctl(PR_SET_NAME, INSPECTOR_NAME);                       /* cannot fail */
 	i->pid = getpid();
 	while (!i->is_left) {
 		if (sem_wait(&i->asked) == 0) {
@@ -129,15 +129,12 @@ static bool start_thread(struct inspector *i)
 /* NULL: the system has no room for it. */
 static struct inspector *inspector_new(void)
 {
-	static bool stops_at_exit;
 	struct inspector *i = calloc(1, sizeof(*i));
 
 	if (i == NULL) {
 		return NULL;
 	}
-	stops_at_exit = stops_at_exit || atexit(timed_call_stop) == 0;
 	i->refs = 2;
-	i->parent = getpid();
 	(void)sem_init(&i->asked, 0, 0); /* these cannot fail */
 	(void)sem_init(&i->answered, 0, 0);
 	n_inspectors++;
@@ -162,15 +159,18 @@ static void end_process(struct inspector *i)
 
 /* --- looks ------------------------------------------------------------------------------------ */
 
-/* True also if that is unknown. */
-static bool is_blocked(const struct inspector *i)
+static bool is_blocked(const struct inspector *i, bool if_unknown)
 {
 	const pid_t pid = i->pid;
 	char text[256];
 
-	return pid != 0 &&
-	       (file_read(FORMAT(32, "/proc/%d/status", (int)pid), text, sizeof(text)) <= 0 ||
-		       strstr(text, "\nState:\tR") == NULL);
+	if (pid == 0) {
+		return false;
+	}
+	if (file_read(FORMAT(32, "/proc/%d/status", (int)pid), text, sizeof(text)) <= 0) {
+		return if_unknown; /* as without a free descriptor */
+	}
+	return strstr(text, "\nState:\tR") == NULL;
 }
 
 /* False: `ms` have passed without an answer. */
@@ -199,20 +199,37 @@ static bool await_look(struct inspector *i)
 		if (await_answer(i, step_ms)) {
 			return i->look == NULL;
 		}
-		if (is_blocked(i)) {
+		if (is_blocked(i, ms + step_ms >= blocked_ms)) {
 			break;
 		}
 	}
 	return sem_trywait(&i->answered) == 0 && i->look == NULL;
 }
 
+/* A child that shares this memory must not touch `kept`. */
+static bool is_owner(void)
+{
+	return owner == 0 || owner == getpid();
+}
+
+static void forget_inspectors(void)
+{
+	free(TAKE(kept));
+	owner = 0;
+	n_inspectors = 0;
+}
+
 /* Leaves `kept` NULL if no inspector can be had. */
 static void keep_inspector(void)
 {
-	if (kept != NULL && kept->parent != getpid()) { /* after a fork(2) */
-		free(TAKE(kept));
-		n_inspectors = 0;
+	static bool has_hooks;
+
+	if (!has_hooks) { /* these fail only without memory, and a zombie may stay then */
+		has_hooks = true;
+		(void)atexit(timed_call_stop);
+		(void)pthread_atfork(NULL, NULL, forget_inspectors);
 	}
+	owner = getpid();
 	if (kept != NULL && kept->has_ended) {
 		unref(TAKE(kept));
 	}
@@ -250,6 +267,7 @@ bool timed_call(void (*look)(void *arg), void *arg, size_t size)
 		return true;
 	}
 	(void)pthread_mutex_lock(&mutex); /* these cannot fail */
+	ASSERT(is_owner());
 	keep_inspector();
 	done = kept != NULL && look_with_kept(look, arg, size);
 	if (!done) {
@@ -282,7 +300,7 @@ void timed_call_stop(void)
 	if (pthread_mutex_trylock(&mutex) != 0) {
 		return;
 	}
-	if (kept != NULL && kept->parent == getpid()) {
+	if (kept != NULL) {
 		end_process(kept);
 		(void)await_answer(kept, RUNNABLE_TIMES * blocked_ms); /* or a zombie may stay */
 		unref(TAKE(kept));

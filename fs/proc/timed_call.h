@@ -3,7 +3,7 @@
  *
  * procfs.h says which looks can block. Some of them are not even ended by SIGKILL. A thread in such
  * a look would keep coordd from its exit and its execve(2), so the inspector is a process. It
- * shares the memory of its parent, but no descriptors.
+ * shares the memory of its parent, and of the descriptors only the standard streams.
  */
 #ifndef COORDFS_FS_TIMED_CALL_H
 #define COORDFS_FS_TIMED_CALL_H
@@ -18,7 +18,7 @@
  * taken too long, or there is no inspector. `*arg` then has what the look has stored so far.
  *
  * The inspector is killed in a look that takes too long. So `look` must allocate no memory, take no
- * lock, and write only to its argument.
+ * lock, and write only to its argument. Not for other children that share the memory.
  */
 bool timed_call(void (*look)(void *arg), void *arg, size_t size);
 /* Is this the inspector? */

@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include <pthread.h>
+#include <sched.h>
 #include <signal.h>
 #include <sys/epoll.h>
 #include <sys/mman.h>
@@ -164,7 +165,8 @@ static void a_walk_leaves_an_epoll_set_alone(void **state)
 
 struct look {
 	pid_t pid;
-	bool has_stderr;
+	int fd;
+	bool has_fd;
 	bool hangs;
 };
 
@@ -174,7 +176,7 @@ static void look_at_self(void *arg)
 	struct stat st;
 
 	l->pid = getpid();
-	l->has_stderr = fstat(STDERR_FILENO, &st) == 0;
+	l->has_fd = fstat(l->fd, &st) == 0;
 	while (l->hangs) {
 		pause();
 	}
@@ -198,12 +200,13 @@ static void await_end(pid_t pid)
 /* Otherwise one that stays blocked would keep the lock of the data directory, and the ports. */
 static void the_inspector_is_a_process_without_descriptors(void **state)
 {
-	struct look l = {0};
+	CLEANUP(closep) const int fd = memfd_create("file", 0);
+	struct look l = {.fd = fd};
 
 	need(close_range(~0u, ~0u, 0) == 0, "close_range(2)");
 	assert_true(timed_call(look_at_self, &l, sizeof(l)));
 	assert_int_not_equal(l.pid, getpid());
-	assert_false(l.has_stderr);
+	assert_false(l.has_fd);
 	assert_int_equal(inspector(), l.pid);
 }
 
@@ -233,6 +236,26 @@ static void an_inspector_that_was_killed_is_replaced(void **state)
 	assert_int_not_equal(inspector(), first);
 }
 
+static int read_own_stat_without_descriptors(void *arg)
+{
+	(void)setrlimit(RLIMIT_NOFILE, &(struct rlimit){0, 0});
+	return can_read((uint32_t)getpid(), "stat");
+}
+
+/* As the notifier does at its start. */
+static void a_child_in_the_same_memory_leaves_the_inspector_alone(void **state)
+{
+	static _Alignas(16) char stack[256 << 10];
+	const pid_t first = inspector();
+	const pid_t pid = clone(read_own_stat_without_descriptors, stack + sizeof(stack),
+		CLONE_VM | CLONE_VFORK, NULL);
+	int status;
+
+	assert_int_equal(waitpid(pid, &status, __WALL), pid);
+	assert_int_equal(status, 0);
+	assert_int_equal(inspector(), first);
+}
+
 static void a_stop_leaves_no_zombie(void **state)
 {
 	const pid_t pid = inspector();
@@ -253,6 +276,7 @@ int main(void)
 		CASE(the_inspector_is_a_process_without_descriptors),
 		CASE(a_look_that_blocks_ends_its_inspector),
 		CASE(an_inspector_that_was_killed_is_replaced),
+		CASE(a_child_in_the_same_memory_leaves_the_inspector_alone),
 		CASE(a_stop_leaves_no_zombie),
 	};
 
