@@ -141,21 +141,31 @@ void descriptors_list(uint32_t pid, bool write_only, struct descriptors *ret_lis
 	*ret_list = w.list;
 }
 
-/* Root with the right to trace, but not to override permissions, sees only `fdinfo`. */
+/* False: a descriptor was skipped, or the walk has not reached its end. */
+static bool walk_by_fdinfo(struct walk *w)
+{
+	bool has_skipped = false;
+
+	w->by_fdinfo = true;
+	for (int i = 0; i < TIMEOUTS_MAX && timed_call_has_reserve(); i++) {
+		w->fd = -1;
+		if (walk_on(w)) {
+			return !has_skipped;
+		}
+		has_skipped = has_skipped || w->fd >= w->next_fd;
+		w->next_fd = MAX(w->next_fd, w->fd + 1);
+	}
+	return false;
+}
+
+/* Root with the right to trace, but not to override permissions, is denied all but `fdinfo`. */
 bool descriptors_search(
 	uint32_t pid, bool (*fn)(void *arg, const struct proc_descriptor *d), void *arg)
 {
-	struct walk w = {.pid = pid, .fd = -1};
+	struct walk w = {.pid = pid};
+	const bool is_done = (walk_on(&w) && !w.is_denied) || walk_by_fdinfo(&w);
 
-	w.by_fdinfo = !walk_on(&w) || w.is_denied;
-	for (int i = 0; w.by_fdinfo && i < TIMEOUTS_MAX && timed_call_has_reserve(); i++) {
-		w.fd = -1;
-		if (walk_on(&w)) {
-			break;
-		}
-		w.next_fd = MAX(w.next_fd, w.fd + 1);
-	}
 	for (size_t i = 0; i < w.list.n && fn(arg, &w.list.all[i]); i++) {
 	}
-	return w.list.seen != DESCRIPTORS_UNKNOWN;
+	return is_done && w.list.seen != DESCRIPTORS_UNKNOWN;
 }
