@@ -74,6 +74,20 @@ static bool cannot_wait(uint32_t id, const char *file)
 	       (is_one_of(file, of_caller) && (id == caller || id == (uint32_t)getpid()));
 }
 
+/* As file_read(). But a long list, such as `children`, gives only a page at a time. */
+static ssize_t read_whole(const char *path, char *text, size_t size)
+{
+	CLEANUP(closep) const int fd = open(path, O_RDONLY | O_CLOEXEC);
+	ssize_t n = fd < 0 ? -1 : 1;
+	size_t len = 0;
+
+	while (n > 0 && len < size - 1 && (n = read(fd, text + len, size - 1 - len)) > 0) {
+		len += (size_t)n;
+	}
+	text[len] = '\0';
+	return len == 0 && n < 0 ? -1 : (ssize_t)len;
+}
+
 struct read_look {
 	char path[PATH_BYTES];
 	size_t size; /* of `text` */
@@ -86,7 +100,7 @@ static void look_at_file(void *arg)
 {
 	struct read_look *r = arg;
 
-	r->len = file_read(r->path, r->text, r->size);
+	r->len = read_whole(r->path, r->text, r->size);
 	r->error = errno;
 }
 
@@ -113,13 +127,13 @@ ssize_t proc_read(uint32_t id, const char *file, char *buf, size_t size)
 
 	errno = 0; /* for an empty file */
 	if (timed_call_is_inside()) {
-		return file_read(path, buf, size);
+		return read_whole(path, buf, size);
 	}
 	if (!cannot_wait(id, file)) {
 		return read_timed(path, buf, size);
 	}
 	note_look(id);
-	len = file_read(path, buf, size);
+	len = read_whole(path, buf, size);
 	note_look(0);
 	return len < 0 && errno == EMFILE && id != (uint32_t)getpid() ? read_timed(path, buf, size)
 								      : len;

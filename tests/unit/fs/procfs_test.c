@@ -18,6 +18,7 @@
 
 #include "common/files.h"
 #include "common/guesses.h"
+#include "fs/proc/children.h"
 #include "fs/proc/descriptors.h"
 #include "fs/proc/proc.h"
 #include "fs/proc/timed_call.h"
@@ -26,6 +27,7 @@
 #define LOOK_MS 60000 /* only for looks that hang: see timed_call_limit() */
 
 static uint32_t other; /* a child that waits for a signal */
+static _Alignas(16) char child_stack[256 << 10];
 
 static int setup(void **state)
 {
@@ -130,6 +132,32 @@ static void a_long_list_has_each_thread_once(void **state)
 		assert_int_equal(pthread_join(threads[i], NULL), 0);
 	}
 	assert_in_range(n, ARRAY_SIZE(threads) + 1, ARRAY_SIZE(threads) + before);
+}
+
+static int exit_at_once(void *arg)
+{
+	return 0;
+}
+
+/* More than a page of pids. They are zombies, which cost little. */
+static void a_long_list_of_children_is_read_whole(void **state)
+{
+	struct children list = {0};
+	pid_t pids[1500];
+
+	need(can_read((uint32_t)getpid(), FORMAT(32, "task/%d/children", (int)getpid())),
+		"/proc/PID/task/TID/children");
+	for (size_t i = 0; i < ARRAY_SIZE(pids); i++) {
+		pids[i] = clone(exit_at_once, child_stack + sizeof(child_stack),
+			CLONE_VM | CLONE_VFORK | SIGCHLD, NULL);
+		assert_true(pids[i] > 0);
+	}
+	children_add(&list, (uint32_t)getpid());
+	for (size_t i = 0; i < ARRAY_SIZE(pids); i++) {
+		assert_int_equal(waitpid(pids[i], NULL, 0), pids[i]);
+	}
+	assert_int_equal(list.n, 1 + ARRAY_SIZE(pids));
+	free(list.all);
 }
 
 static size_t count_fd(const struct descriptors *list, int fd)
@@ -245,10 +273,9 @@ static int read_own_stat_without_descriptors(void *arg)
 /* As the notifier does at its start. */
 static void a_child_in_the_same_memory_leaves_the_inspector_alone(void **state)
 {
-	static _Alignas(16) char stack[256 << 10];
 	const pid_t first = inspector();
-	const pid_t pid = clone(read_own_stat_without_descriptors, stack + sizeof(stack),
-		CLONE_VM | CLONE_VFORK, NULL);
+	const pid_t pid = clone(read_own_stat_without_descriptors,
+		child_stack + sizeof(child_stack), CLONE_VM | CLONE_VFORK, NULL);
 	int status;
 
 	assert_int_equal(waitpid(pid, &status, __WALL), pid);
@@ -272,6 +299,7 @@ int main(void)
 		CASE(a_process_that_has_ended_is_not_unknown),
 		CASE(descriptors_are_refused_outside_the_inspector),
 		CASE(a_long_list_has_each_thread_once),
+		CASE(a_long_list_of_children_is_read_whole),
 		CASE(a_walk_leaves_an_epoll_set_alone),
 		CASE(the_inspector_is_a_process_without_descriptors),
 		CASE(a_look_that_blocks_ends_its_inspector),
