@@ -319,7 +319,7 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"it was looking at a program, that is a bug: report it with the file of "
 		"`coordctl debug`",
 		.cause = "within `--worry-after`, a killed coordd had not ended when its lease was "
-			 "over, and the supervisor has aborted its mount",
+			 "over",
 		.see = "internals/takeover.md#the-last-resort"},
 	[PROBLEM_NO_DESCRIPTORS] = {"no_descriptors", "machine", "node", PROBLEM_CRITICAL,
 		SEEN_BY_MACHINE, "CoordfsNoDescriptors", "0s",

@@ -47,29 +47,38 @@ static void tell_successor(struct journal_hang *note, const struct hang *h)
 		h->pid != 0 ? FORMAT(48, ", while it looked at process %" PRIu32, h->pid) : "");
 }
 
-void last_resort(pid_t coordd, struct journal *j, const struct server_options *o)
+static void abort_mount(pid_t coordd, struct journal_head *head, const struct server_options *o)
 {
-	struct journal *opened = NULL;
-	const char *next = NULL;
 	struct hang h = {.pid = 0};
 	char command[TRACE_NAME_BYTES(sizeof(h.command))];
+	const char *next;
 
 	find_wait((uint32_t)coordd, &h);
-	if (j == NULL && journal_file_open(o->dir, &opened) == JOURNAL_FOUND) {
-		j = opened;
-	}
-	if (j != NULL) {
-		struct journal_head *head = journal_head(j);
-
-		find_program(head->hang.looked_at, &h);
-		tell_successor(&head->hang, &h);
-		next = stuck_mount_abort_at(head->notifier.mountpoint, o->dir);
-	}
-	journal_close(opened);
+	find_program(head->hang.looked_at, &h);
+	tell_successor(&head->hang, &h);
+	next = stuck_mount_abort_at(head->notifier.mountpoint, o->dir);
 	TRACE(&o->trace, TRACE_ERROR, "supervisor.stuck",
 		"wchan=%s looked_at=%" PRIu32 " command=%s next=\"%s\"", h.wchan, h.pid,
 		trace_name(command, h.command, strlen(h.command)),
 		next != NULL ? next : "none: there is no mount");
+}
+
+uint64_t last_resort(
+	pid_t coordd, struct journal *j, const struct server_options *o, uint64_t now_ms)
+{
+	struct journal *opened = NULL;
+	uint64_t end_ms;
+
+	if (j == NULL && journal_file_open(o->dir, &opened) != JOURNAL_FOUND) {
+		return UINT64_MAX; /* it has not come as far as a mount */
+	}
+	j = j != NULL ? j : opened;
+	end_ms = __atomic_load_n(&journal_head(j)->lease.guard_ms, __ATOMIC_ACQUIRE);
+	if (now_ms >= end_ms) {
+		abort_mount(coordd, journal_head(j), o);
+	}
+	journal_close(opened);
+	return now_ms >= end_ms ? UINT64_MAX : end_ms;
 }
 
 void last_resort_report(struct journal *j, struct core *c)

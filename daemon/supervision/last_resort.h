@@ -12,8 +12,10 @@
 #include "daemon/config/options.h"
 #include "fs/takeover/journal.h"
 
-/* For the supervisor, when the lease is over. `j` is NULL if it is not the guard. */
-void last_resort(pid_t coordd, struct journal *j, const struct server_options *o);
+/* For the supervisor. `j` is NULL if it is not the guard. While the lease lasts, a successor could
+ * keep the locks, so this only returns when to call it again. UINT64_MAX: it is done. */
+uint64_t last_resort(
+	pid_t coordd, struct journal *j, const struct server_options *o, uint64_t now_ms);
 /* For the next coordd: reports that hang as a problem, once. */
 void last_resort_report(struct journal *j, struct core *c);
 

@@ -91,6 +91,7 @@ struct supervisor {
 	int hang_kills;    /* of a loop, since the last progress */
 	uint64_t ready_ms; /* when the child's loop began */
 	int start_periods; /* after which a start hangs */
+	bool has_claimed;  /* the child, the data directory: only then the mount is its own */
 	bool starting;     /* the child's loop does not run yet */
 	uint64_t cpu_ns;   /* of the child, at the end of the last period */
 	uint64_t busy_ns;  /* that it has used in this silence */
@@ -229,6 +230,7 @@ static void start_child(struct supervisor *s)
 	}
 	(void)close(pair[1]); /* the child has it */
 	s->guard_error = 0;
+	s->has_claimed = false;
 	s->link = pair[0];
 	begin_silence(s, true);
 	s->step = SUPERVISOR_RUNS;
@@ -267,6 +269,7 @@ static void take_message(struct supervisor *s, const struct parent_message *m)
 	if (m->kind == PARENT_ALIVE && has_made_progress(s)) {
 		s->hang_kills = 0;
 	}
+	s->has_claimed = s->has_claimed || m->kind == PARENT_STARTS;
 	begin_silence(s, m->kind == PARENT_STARTS);
 	if (m->kind == PARENT_PAUSES) {
 		s->period_ms = UINT64_MAX;
@@ -315,14 +318,6 @@ static bool is_busy(struct supervisor *s)
 	return s->cpu_ns >= before_ns + BUSY_MIN_NS && s->busy_ns < BUSY_MAX_NS;
 }
 
-/* Until then a successor could take the mount over. The holders are signalled at this time. */
-static uint64_t lease_end_ms(const struct supervisor *s)
-{
-	struct journal *j = s->guard.journal != NULL ? s->guard.journal : s->standby.journal;
-
-	return j != NULL ? journal_head(j)->lease.guard_ms : 0;
-}
-
 static void count_silence(struct supervisor *s)
 {
 	if (clock_boot_ms() < s->period_ms) {
@@ -334,7 +329,7 @@ static void count_silence(struct supervisor *s)
 		s->silent_periods--;
 	}
 	if (hangs(s)) {
-		s->abort_ms = MAX(s->period_ms, lease_end_ms(s));
+		s->abort_ms = s->has_claimed ? s->period_ms : UINT64_MAX;
 		s->period_ms = UINT64_MAX;
 		(void)kill(s->child, SIGKILL); /* cannot fail for a child */
 	}
@@ -482,7 +477,7 @@ static void take_back_if_due(struct supervisor *s)
 static bool turn(struct supervisor *s)
 {
 	const uint64_t watchdog_ms = ready_watchdog_ms();
-	const bool child_is_stuck = clock_boot_ms() >= s->abort_ms;
+	const uint64_t begin_ms = clock_boot_ms();
 	uint64_t until_ms;
 
 	if (s->step == SUPERVISOR_STANDS_BY || s->step == SUPERVISOR_ENDS) {
@@ -495,9 +490,10 @@ static bool turn(struct supervisor *s)
 		start_child(s);
 	}
 	until_ms = MIN(watch_holders(s), s->period_ms);
-	if (child_is_stuck) { /* only now: the holders have their signals */
-		s->abort_ms = UINT64_MAX;
-		last_resort(s->child, s->guard.journal, &s->o->server);
+	if (begin_ms >= s->abort_ms) { /* only now: the holders have their signals */
+		s->abort_ms = s->replaced ? UINT64_MAX
+					  : last_resort(s->child, s->guard.journal, &s->o->server,
+						    begin_ms);
 	}
 	until_ms = MIN(until_ms, s->abort_ms);
 	if (s->step == SUPERVISOR_ENDS && s->guard.journal == NULL &&
