@@ -41,7 +41,11 @@ void pending_begin(struct pending_requests *l, const struct fuse_buf *buf)
 {
 	l->request = buf->mem;
 	l->now = l->request->unique;
-	proc_set_caller(holds_caller(l->request->opcode) ? l->request->pid : 0);
+	if (l->request->opcode == FUSE_FLUSH) {
+		proc_set_closer(l->request->pid);
+	} else {
+		proc_set_caller(holds_caller(l->request->opcode) ? l->request->pid : 0);
+	}
 	if (l->request->opcode == FUSE_SETATTR && buf->size <= sizeof(l->setattr)) {
 		l->request = memcpy(l->setattr, buf->mem, buf->size);
 	}

@@ -124,21 +124,13 @@ static void look_blocked(void *arg)
 	}
 }
 
-static bool has_one_thread(uint32_t pid)
-{
-	char status[8192];
-
-	return proc_read(pid, "status", status, sizeof(status)) > 0 &&
-	       strstr(status, "\nThreads:\t1\n") != NULL;
-}
-
 /* Ten thousand threads of one process may wait, and the inspector may have to wait for a processor
  * each time. So they are ruled out first. */
 size_t task_blocked(const struct core_task *asker, struct core_blocked *ret_tasks)
 {
 	struct blocked_look b = {.asker = *asker};
 
-	if (asker->pid == 0 || asker->start == 0 || !has_one_thread(asker->pid) ||
+	if (asker->pid == 0 || asker->start == 0 || proc_count_threads(asker->pid) > 1 ||
 		!timed_call(look_blocked, &b, sizeof(b))) {
 		return 0;
 	}

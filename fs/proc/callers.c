@@ -1,5 +1,5 @@
 /*
- * callers.c - see callers.h. The files `status` and `schedstat` can be read at any time.
+ * callers.c - see callers.h.
  */
 #include "fs/proc/callers.h"
 
@@ -32,7 +32,7 @@ static struct caller *find(const struct callers *s, uint32_t tid)
 static struct caller *append(struct callers *s)
 {
 	for (size_t i = s->n % SWEEP_EVERY == SWEEP_EVERY - 1 ? s->n : 0; i > 0; i--) {
-		if (proc_state(s->all[i - 1].tid) == 0) {
+		if (!proc_shows(s->all[i - 1].tid)) {
 			s->all[i - 1] = s->all[--s->n];
 		}
 	}

@@ -4,8 +4,6 @@
  * The keeper is a subreaper, so each process of the command stays below it. A process that has got
  * SIGKILL cannot fork any more. So the command is over when the tree has no new process. A walk
  * can miss one whose parent ends just then, so two walks in a row must find none.
- *
- * The walk reads only `status`, `children` and `uid_map`, which /proc shows at any time (procfs.h).
  */
 #include "fs/proc/command.h"
 

@@ -158,9 +158,8 @@ static bool read_call(struct killed_thread *t)
 
 /* --- processes ------------------------------------------------------------------------------ */
 
-static void look_at_threads(void *arg)
+static void read_threads(struct killed_process *p)
 {
-	struct killed_process *p = arg;
 	struct proc_list threads = {.pid = p->pid};
 
 	while (p->n < KILLED_THREADS_MAX && proc_list_next(&threads)) {
@@ -190,27 +189,43 @@ static bool is_killed_and_asleep(uint32_t pid)
 		       strstr(text, "\nShdPnd:\t0000000000000000") == NULL);
 }
 
-/* One list of processes takes a few milliseconds. */
-bool killed_next(struct killed_cursor *cursor, struct killed_process *ret_process)
-{
-	struct proc_list *list = &cursor->processes;
-	uint32_t found = 0;
+struct scan {
+	struct killed_cursor cursor;
+	struct killed_process process;
+};
 
-	if (cursor->next == list->n) {
-		cursor->next = 0;
+/* One list of processes takes a few milliseconds. */
+static void look_for_killed(void *arg)
+{
+	struct scan *s = arg;
+	struct proc_list *list = &s->cursor.processes;
+
+	if (s->cursor.next >= list->n) {
+		s->cursor.next = 0;
 		if (!proc_list_next(list)) {
 			*list = (struct proc_list){.pid = PROC_ALL};
 			(void)proc_list_next(list); /* or it stays empty */
 		}
 	}
-	while (found == 0 && cursor->next < list->n) {
-		const uint32_t pid = list->ids[cursor->next++];
+	while (s->process.pid == 0 && s->cursor.next < list->n) {
+		const uint32_t pid = list->ids[s->cursor.next++];
 
-		found = is_killed_and_asleep(pid) ? pid : 0;
+		s->process.pid = is_killed_and_asleep(pid) ? pid : 0;
 	}
-	*ret_process = (struct killed_process){.pid = found};
-	if (found != 0 && !timed_call(look_at_threads, ret_process, sizeof(*ret_process))) {
-		ret_process->n = 0;
+	if (s->process.pid != 0) {
+		read_threads(&s->process);
 	}
+}
+
+/* After a timeout, the next call goes on behind that process. */
+bool killed_next(struct killed_cursor *cursor, struct killed_process *ret_process)
+{
+	struct scan s = {.cursor = *cursor};
+
+	if (!timed_call(look_for_killed, &s, sizeof(s))) {
+		s.process.n = 0;
+	}
+	*cursor = s.cursor;
+	*ret_process = s.process;
 	return ret_process->n > 0;
 }

@@ -30,7 +30,7 @@ enum task_end proc_end_of_status(unsigned long status);
  * False: it cannot be looked at in time. */
 bool proc_read_end(uint32_t tid, const char *file, enum task_end *end);
 bool proc_has_ended(int pidfd);
-/* The letter of proc(5) for a thread; 0: it has ended. Can be read at any time. */
+/* The letter of proc(5) for a thread; 0: it has ended. */
 char proc_state(uint32_t tid);
 
 /* task_signal() for whatever process has this pid. */

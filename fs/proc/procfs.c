@@ -7,6 +7,7 @@
 #include <dirent.h>
 #include <inttypes.h>
 #include <linux/kcmp.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 
 #include "common/files.h"
@@ -16,12 +17,18 @@
 #define PATH_BYTES 96
 #define PROC_PATH(id, file) FORMAT(PATH_BYTES, "/proc/%" PRIu32 "/%s", id, file)
 
-static _Thread_local uint32_t caller;
+static _Thread_local uint32_t caller, closer;
 static _Thread_local uint32_t *looked_at; /* borrowed, or NULL */
 
 void proc_set_caller(uint32_t tid)
 {
-	caller = tid;
+	caller = closer = tid;
+}
+
+void proc_set_closer(uint32_t tid)
+{
+	caller = 0;
+	closer = tid;
 }
 
 void proc_note_looks_in(uint32_t *word)
@@ -46,6 +53,14 @@ bool proc_shows(uint32_t tid)
 	return access(PROC_PATH(tid, "stat"), R_OK) == 0;
 }
 
+/* The directory has a link for each thread, and two more. */
+size_t proc_count_threads(uint32_t pid)
+{
+	struct stat st;
+
+	return stat(PROC_PATH(pid, "task"), &st) == 0 && st.st_nlink > 2 ? st.st_nlink - 2 : 0;
+}
+
 bool proc_can_compare_opens(void)
 {
 	return syscall(SYS_kcmp, getpid(), getpid(), KCMP_VM, 0UL, 0UL) == 0;
@@ -64,14 +79,21 @@ static bool is_one_of(const char *file, const char *const *names)
 	return *names != NULL;
 }
 
+static bool borrows_only_memory(const char *file)
+{
+	return is_one_of(file, (const char *const[]){"status", "statm", NULL});
+}
+
 static bool cannot_wait(uint32_t id, const char *file)
 {
-	static const char *const of_all[] = {
-		"status", "statm", "schedstat", "children", "uid_map", NULL};
-	static const char *const of_caller[] = {"stat", "syscall", "wchan", NULL};
-
-	return is_one_of(file, of_all) ||
-	       (is_one_of(file, of_caller) && (id == caller || id == (uint32_t)getpid()));
+	if (is_one_of(file, (const char *const[]){"schedstat", "children", "uid_map", NULL})) {
+		return true;
+	}
+	if (borrows_only_memory(file)) {
+		return id == closer || id == (uint32_t)getpid();
+	}
+	return is_one_of(file, (const char *const[]){"stat", "syscall", "wchan", NULL}) &&
+	       (id == caller || id == (uint32_t)getpid());
 }
 
 /* As file_read(). But a long list, such as `children`, gives only a page at a time. */
@@ -120,6 +142,16 @@ static __attribute__((noinline)) ssize_t read_timed(const char *path, char *buf,
 	return r.len;
 }
 
+static ssize_t read_directly(uint32_t id, const char *path, char *buf, size_t size)
+{
+	ssize_t len;
+
+	note_look(id);
+	len = read_whole(path, buf, size);
+	note_look(0);
+	return len;
+}
+
 ssize_t proc_read(uint32_t id, const char *file, char *buf, size_t size)
 {
 	const char *path = PROC_PATH(id, file);
@@ -129,14 +161,19 @@ ssize_t proc_read(uint32_t id, const char *file, char *buf, size_t size)
 	if (timed_call_is_inside()) {
 		return read_whole(path, buf, size);
 	}
-	if (!cannot_wait(id, file)) {
-		return read_timed(path, buf, size);
+	if (cannot_wait(id, file)) {
+		len = read_directly(id, path, buf, size);
+		/* A child that shares this memory reads only its own files, and has no inspector.
+		 */
+		return len < 0 && errno == EMFILE && id != (uint32_t)getpid()
+			       ? read_timed(path, buf, size)
+			       : len;
 	}
-	note_look(id);
-	len = read_whole(path, buf, size);
-	note_look(0);
-	return len < 0 && errno == EMFILE && id != (uint32_t)getpid() ? read_timed(path, buf, size)
-								      : len;
+	len = read_timed(path, buf, size);
+	/* If the inspector hangs in the last release of that memory, this thread cannot. */
+	return len < 0 && errno == ETIMEDOUT && borrows_only_memory(file)
+		       ? read_directly(id, path, buf, size)
+		       : len;
 }
 
 /* --- directories ------------------------------------------------------------------------------ */

@@ -3,15 +3,17 @@
  *
  * A program can hold a lock of the kernel while it waits for this mount, or for another file system
  * that hangs. If the loop or the guard waited for that lock, both could wait for ever. So each file
- * belongs to one of three classes (decision 0071):
+ * belongs to a class (decision 0071):
  *
- *   file                                  can wait for                    is read by
- *   status, statm, schedstat, children,   nothing                         any thread
- *     uid_map; the lists of /proc and task/
- *   stat, syscall, wchan, and any other   an execve(2) that closes files  the inspector, or the
- *     plain file                                                          loop for its caller
- *   fd/, fdinfo/, ns/, exe, mountinfo,    the same, the mutex of an       the inspector only
- *     kcmp(2)                             epoll set, or a last close
+ *   file                          can wait for                    is read by
+ *   schedstat, children, uid_map, nothing                         any thread
+ *     lists of processes, threads
+ *   status, statm                 the last release of the memory  the inspector, or the loop for
+ *                                 of a process that just ends     its caller or without inspector
+ *   stat, syscall, wchan          the same, or an execve(2) that  the inspector, or the loop for
+ *                                 closes files                    its caller
+ *   all others, and kcmp(2)       the same, the mutex of an epoll the inspector
+ *                                 set, or a last close
  *
  * The inspector is the process of timed_call.h. No function here allocates memory.
  */
@@ -46,14 +48,18 @@ struct proc_list {
 
 /* Fills in the next ids. False: there are no more, or the list cannot be read. */
 bool proc_list_next(struct proc_list *list);
+/* 0: unknown. */
+size_t proc_count_threads(uint32_t pid);
 /* Does kcmp(2) work? */
 bool proc_can_compare_opens(void);
 /* Does /proc show the thread to this process? */
 bool proc_shows(uint32_t tid);
 
-/* Declares that `tid` cannot be in the last part of an execve(2) until the next call, as when it
- * waits for our answer to an open(2). This thread then reads its files directly. 0: nobody. */
+/* Declares that `tid` waits for our answer until the next call, and that no execve(2) of its
+ * process can close files before that. This thread then reads its files directly. 0: nobody. */
 void proc_set_caller(uint32_t tid);
+/* The same for a thread that closes a file, perhaps in an execve(2). */
+void proc_set_closer(uint32_t tid);
 /* From now on, `*word` has the id at which this thread is looking, or 0. Accepts NULL. */
 void proc_note_looks_in(uint32_t *word);
 

@@ -95,18 +95,29 @@ uint32_t task_parent(uint32_t pid)
 	return ppid == NULL ? 0 : (uint32_t)strtoul(ppid, NULL, 10);
 }
 
-/* Signal 0 tells whether the thread leads its own group. That is 20 times cheaper than reading
- * /proc/ID/status, and true for all callers with one thread. */
+/* Signal 0 tells whether the thread is in that process. That is 20 times cheaper than /proc. */
+static bool is_thread_of(uint32_t tid, uint32_t pid)
+{
+	return syscall(SYS_tgkill, pid, tid, 0) == 0 || errno != ESRCH;
+}
+
 uint32_t task_process(uint32_t tid)
 {
+	static _Atomic uint32_t hints[1024]; /* by thread: the last answer. The size is arbitrary */
+	_Atomic uint32_t *hint = &hints[tid % ARRAY_SIZE(hints)];
+	uint32_t pid = *hint;
 	char text[1024];
 	const char *tgid;
 
-	if (syscall(SYS_tgkill, tid, tid, 0) == 0 || errno != ESRCH) {
+	if (is_thread_of(tid, tid)) {
 		return tid;
 	}
-	tgid = status_field(tid, "\nTgid:", text, sizeof(text));
-	return tgid != NULL ? (uint32_t)strtoul(tgid, NULL, 10) : tid;
+	if (pid == 0 || !is_thread_of(tid, pid)) {
+		tgid = status_field(tid, "\nTgid:", text, sizeof(text));
+		pid = tgid != NULL ? (uint32_t)strtoul(tgid, NULL, 10) : tid;
+		*hint = pid;
+	}
+	return pid;
 }
 
 uint64_t task_clock(void)

@@ -75,6 +75,25 @@ static void without_an_inspector_only_files_that_cannot_wait_are_read(void **sta
 	assert_false(can_read(1, "stat"));
 	proc_set_caller(0);
 	assert_false(can_read(other, "stat"));
+	proc_set_closer(other);
+	assert_false(can_read(other, "stat"));
+	proc_set_caller(0);
+}
+
+/* The reader of `status` can be the last to release the memory of a process, and with it a mapping
+ * of the mount. A look that cannot be handed to the inspector is counted. */
+static void the_status_of_a_process_that_may_end_is_for_the_inspector(void **state)
+{
+	const _Atomic uint64_t *failed = &process_guesses.counts[GUESS_PROCESS_IS_UNREADABLE];
+	const uint64_t before = *failed;
+
+	timed_call_limit(LOOK_MS, 0);
+	proc_set_closer(other);
+	assert_true(can_read(other, "status"));
+	assert_int_equal(*failed, before);
+	proc_set_caller(0);
+	assert_true(can_read(other, "status"));
+	assert_int_equal(*failed, before + 1);
 }
 
 static void a_process_that_has_ended_is_not_unknown(void **state)
@@ -296,6 +315,7 @@ int main(void)
 #define CASE(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 	const struct CMUnitTest tests[] = {
 		CASE(without_an_inspector_only_files_that_cannot_wait_are_read),
+		CASE(the_status_of_a_process_that_may_end_is_for_the_inspector),
 		CASE(a_process_that_has_ended_is_not_unknown),
 		CASE(descriptors_are_refused_outside_the_inspector),
 		CASE(a_long_list_has_each_thread_once),
