@@ -175,6 +175,8 @@ unit_tests = [
   ['io/identity_power', 'io', [], ['io/power.c']],
   ['io/journal_file', 'daemon', [], ['../../daemon/supervision/journal_file.c']],
   ['io/lanes', 'io'],
+  ['io/last_resort', 'daemon', [], ['../../daemon/supervision/journal_file.c', '../../daemon/supervision/last_resort.c',
+    '../../daemon/supervision/stuck_mount.c']],
   ['io/listen', 'io', ['-Wl,--wrap=socket']],
   ['io/log', 'io'],
   ['io/process_fields', 'all', ['-Wl,--wrap=execv,--wrap=fuse_session_fd'], ['random_message.c']],

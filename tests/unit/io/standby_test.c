@@ -4,7 +4,7 @@
  */
 #include "tests/unit/input/draw.h"
 
-#include <pthread.h>
+#include <semaphore.h>
 #include <signal.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -19,9 +19,9 @@
 #define HOLDERS_MAX 3
 
 /* Replaces the one of libc, and waits without a limit, as in guard_test.c. */
-int pthread_cond_timedwait(pthread_cond_t *c, pthread_mutex_t *m, const struct timespec *end)
+int sem_clockwait(sem_t *sem, clockid_t clock, const struct timespec *end)
 {
-	return pthread_cond_wait(c, m);
+	return sem_wait(sem);
 }
 
 static char dir[] = "/tmp/coordfs-standby.XXXXXX";
