@@ -18,6 +18,10 @@
 #include "include/coordfs/util.h"
 #include "core/raft/raft.h"
 
+#ifndef SO_PASSRIGHTS
+#define SO_PASSRIGHTS 83 /* of asm-generic/socket.h, newer than the headers we build with */
+#endif
+
 #define LISTEN_BACKLOG 4096 /* Linux's default limit: all clients of a dead server dial at once */
 /* Shorter than systemd's default start timeout of 90 s. */
 #define NAMES_WAIT_S 60
@@ -117,6 +121,13 @@ static void set_options(int fd)
 	(void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
 }
 
+/* The kernel drops a descriptor that a client sends, in the reader's thread. That can be the last
+ * close of a file, and wait for its file system. Fails before Linux 6.16. */
+static void refuse_descriptors(int fd)
+{
+	(void)setsockopt(fd, SOL_SOCKET, SO_PASSRIGHTS, &(int){0}, sizeof(int));
+}
+
 static bool is_any_ipv6(const struct sockaddr *addr)
 {
 	return addr->sa_family == AF_INET6 &&
@@ -132,6 +143,8 @@ int listen_at(const struct sockaddr *addr, socklen_t len)
 	}
 	if (addr->sa_family != AF_UNIX) {
 		set_options(fd);
+	} else {
+		refuse_descriptors(fd);
 	}
 	if (is_any_ipv6(addr)) {
 		/* IPv4 too, whatever net.ipv6.bindv6only says. Before bind(), this cannot fail. */

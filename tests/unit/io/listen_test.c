@@ -10,11 +10,14 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include <cmocka.h>
 
+#include "common/fds.h"
 #include "common/format.h"
+#include "tests/unit/needs.h"
 
 /* For documentation (RFC 5737): no machine has it. */
 #define ELSEWHERE "192.0.2.1:7101"
@@ -95,10 +98,30 @@ static void all_addresses_include_ipv4_whatever_the_kernel_does_with_ipv6(void *
 	}
 }
 
+static void a_unix_socket_takes_no_descriptors(void **state)
+{
+	struct sockaddr_un addr = {.sun_family = AF_UNIX};
+	const int client = socket(AF_UNIX, SOCK_STREAM, 0), passrights = 83;
+	const struct iovec byte = {(char[]){"x"}, 1};
+	int listener;
+
+	need(setsockopt(client, SOL_SOCKET, passrights, &(int){1}, sizeof(int)) == 0,
+		"SO_PASSRIGHTS");
+	(void)snprintf(
+		addr.sun_path + 1, sizeof addr.sun_path - 1, "listen_test.%d", (int)getpid());
+	listener = listen_at((struct sockaddr *)&addr, sizeof addr);
+	assert_int_equal(connect(client, (struct sockaddr *)&addr, sizeof addr), 0);
+	assert_false(fds_send(client, byte, &client, 1));
+	assert_true(fds_send(client, byte, NULL, 0));
+	(void)close(client);
+	(void)close(listener);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_socket_of_the_former_process_stays_where_it_is),
+		cmocka_unit_test(a_unix_socket_takes_no_descriptors),
 		cmocka_unit_test(all_addresses_include_ipv4_whatever_the_kernel_does_with_ipv6),
 	};
 
