@@ -367,6 +367,7 @@ static void on_claimed(void *ctx, struct server_options *o)
 	struct daemon *d = ctx;
 
 	parent_report(PARENT_STARTS);
+	supervisor_warn_if_outdated(&o->trace);
 	if (inheritance_find(&d->inherited, &d->options) < 0) {
 		die("there is no memory for the journal");
 	}

@@ -563,6 +563,12 @@ const struct log_row log_rows[] = {
 		"Redis does not sync what it acknowledges, so its crash would lose messages and "
 		"values",
 		.remedy_of = "store_unsafe", .see = "reference/redis.md#the-server"},
+	{"supervisor.outdated", "warning",
+		"the supervisor is still that of an earlier release, as a reload replaces only "
+		"coordd. If coordd hangs, a program can hang that supervisor too, and the holders "
+		"of lost locks then get no signal",
+		"stop the service and start it once, when the machine can do without its locks",
+		.see = "reference/compatibility.md#from-080"},
 	{"supervisor.restart", "warning",
 		"the supervisor starts coordd again, because it has hung, was killed or has "
 		"failed, or its successor has ended: see cause=",

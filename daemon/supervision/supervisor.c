@@ -58,6 +58,8 @@
 #define START_GAP_MS 100
 #define START_GAP_MAX_MS 5000
 #define HANGS_ENVIRONMENT "COORDFS_SUPERVISOR_HANGS"
+/* A supervisor of 0.8.0 or earlier does not set this. A program can hang its guard. */
+#define INSPECTS_ENVIRONMENT "COORDFS_SUPERVISOR_INSPECTS"
 
 enum supervisor_step {
 	SUPERVISOR_STARTS,
@@ -160,6 +162,15 @@ void supervisor_inherit_hangs(void)
 	}
 }
 
+void supervisor_warn_if_outdated(const struct tracer *trace)
+{
+	if (parent_fd() >= 0 && getenv(INSPECTS_ENVIRONMENT) == NULL) {
+		TRACE(trace, TRACE_WARN, "supervisor.outdated", "pid=%d next=\"%s\"",
+			(int)getppid(),
+			"stop the service and start it, as with `systemctl restart coordd`");
+	}
+}
+
 static _Noreturn void run_child(const struct supervisor *s, int link)
 {
 	sigset_t none;
@@ -175,6 +186,7 @@ static _Noreturn void run_child(const struct supervisor *s, int link)
 	(void)unsetenv("NOTIFY_SOCKET");
 	(void)unsetenv("WATCHDOG_USEC");
 	pass_on_hangs();
+	(void)setenv(INSPECTS_ENVIRONMENT, "1", 1); /* or coordd warns */
 	if (setenv(PARENT_ENVIRONMENT, FORMAT(16, "%d", link), 1) == 0) {
 		(void)execv(s->program, s->o->argv);
 	}

@@ -25,5 +25,7 @@ int supervisor_main(const struct options *o);
 uint64_t supervisor_alive_ms(const struct options *o);
 /* In coordd: takes over the supervisor's count of the predecessors that it has killed as hung. */
 void supervisor_inherit_hangs(void);
+/* In coordd. A planned restart does not replace the supervisor, which may be of any release. */
+void supervisor_warn_if_outdated(const struct tracer *trace);
 
 #endif

@@ -46,6 +46,22 @@ so_is_one_that_has_no_guard() {
 	ends_well "$first"
 }
 
+# The script between the two removes what only a new supervisor passes on.
+coordd_warns_of_a_supervisor_without_a_last_resort() {
+	begin
+	: >"$dir/coordd.log"
+	install "$COORDFS_COORDD" "$work/coordd"
+	supervised "$work/coordd" "${client[@]:1}" --supervise
+	expect_failure grep supervisor.outdated "$dir/coordd.log"
+	printf '#!/bin/sh\nexec env -u COORDFS_SUPERVISOR_INSPECTS %s "$@"\n' "$COORDFS_COORDD" >"$work/script"
+	chmod +x "$work/script"
+	mv "$work/script" "$work/coordd"
+	signal_coordd KILL
+	grep "WARN supervisor.outdated pid=$first " "$dir/coordd.log"
+	ends_well "$first"
+}
+
 run_cases \
+	coordd_warns_of_a_supervisor_without_a_last_resort \
 	a_coordd_that_sigkill_does_not_end_is_freed \
 	so_is_one_that_has_no_guard
