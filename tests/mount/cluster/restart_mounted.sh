@@ -32,7 +32,7 @@ has_restarted() { # NODE
 # The node refuses while it is too busy.
 replace() { wait_until 20 has_restarted "$1"; } # NODE
 
-has_only_a_guard() { [ "$(ps -o comm= --ppid "$1")" = coordd-guard ]; } # PID OF COORDD
+has_no_old_child() { [ "$(ps -o comm= --ppid "$1" | sort | xargs)" = "coordd-guard coordd-inspect" ]; } # PID OF COORDD
 
 # One reader begins before its locks are granted, and so gets the present value. The other one finishes its version.
 a_reader_tells_old_locks_from_new_ones() {
@@ -83,7 +83,7 @@ what_programs_have_stays() {
 	replace 2
 	expect_equal "$pid" "$(node_pid 2)" "pid"
 	expect_equal "$before" "$(raft 2 .session)" "session"
-	wait_until 5 has_only_a_guard "$pid" # which gives itself this name
+	wait_until 5 has_no_old_child "$pid" # each new one gives itself its name
 	expect_equal "lines written" "$(echo *)" "names in the working directory"
 	read -r line <&5
 	expect_equal second "$line" "rest of an open value"
