@@ -163,8 +163,7 @@ ssize_t proc_read(uint32_t id, const char *file, char *buf, size_t size)
 	}
 	if (cannot_wait(id, file)) {
 		len = read_directly(id, path, buf, size);
-		/* A child that shares this memory reads only its own files, and has no inspector.
-		 */
+		/* The notifier reads its own files, and must not use the inspector. */
 		return len < 0 && errno == EMFILE && id != (uint32_t)getpid()
 			       ? read_timed(path, buf, size)
 			       : len;

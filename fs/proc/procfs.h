@@ -24,9 +24,9 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-/* --- for any thread: these pass the work to the inspector where it can wait, and also if this
- * process has no free descriptor ----------------------------------------------------------------
- */
+/* --- for any thread --------------------------------------------------------------------------- */
+
+/* The inspector does the work of these where it can wait, or if there is no free descriptor. */
 
 /* Reads the beginning of /proc/ID/FILE as a string, and returns its length. -1: it cannot be read,
  * and proc_is_unknown() tells why. */
@@ -63,8 +63,7 @@ void proc_set_closer(uint32_t tid);
 /* From now on, `*word` has the id at which this thread is looking, or 0. Accepts NULL. */
 void proc_note_looks_in(uint32_t *word);
 
-/* --- only within timed_call(), which they assert -----------------------------------------------
- */
+/* --- only within timed_call(), which they assert ---------------------------------------------- */
 
 /* open(2) and readlink(2) of /proc/ID/FILE. */
 int proc_open(uint32_t id, const char *file, int flags);

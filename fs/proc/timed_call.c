@@ -27,8 +27,7 @@
 #define INSPECTOR_NAME "coordd-inspect"
 #define STACK_BYTES ((size_t)256 << 10) /* arbitrary; a look needs some buffers */
 
-/* A look takes 10 to 100 us. An ordinary execve(2) can hold it up while that waits for a processor.
- */
+/* A look takes 10 to 100 us. An ordinary execve(2) on a busy machine can block it for longer. */
 static unsigned blocked_ms = 50; /* arbitrary */
 /* A program can make looks block again and again, and the mount waits each time. So for a while
  * after a timeout, blocked looks get hardly any time. Both are arbitrary. */
