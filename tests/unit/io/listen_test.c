@@ -112,7 +112,7 @@ static void a_unix_socket_takes_no_descriptors(void **state)
 	listener = listen_at((struct sockaddr *)&addr, sizeof addr);
 	assert_int_equal(connect(client, (struct sockaddr *)&addr, sizeof addr), 0);
 	assert_false(fds_send(client, byte, &client, 1));
-	assert_true(fds_send(client, byte, NULL, 0));
+	assert_true(fds_send(client, byte, &client, 0));
 	(void)close(client);
 	(void)close(listener);
 }
