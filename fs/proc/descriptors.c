@@ -100,7 +100,7 @@ static void look_at_descriptors(void *arg)
 
 	if (infos < 0 || dir.fd < 0) {
 		w->is_denied = infos >= 0 && errno == EACCES;
-		w->list.seen = proc_is_unknown() ? DESCRIPTORS_UNKNOWN : DESCRIPTORS_HIDDEN;
+		w->list.seen = proc_is_unknown() ? DESCRIPTORS_NO_ROOM : DESCRIPTORS_HIDDEN;
 		return;
 	}
 	while ((fd = proc_dir_next(&dir)) != NULL) {
@@ -126,7 +126,7 @@ static bool walk_on(struct walk *w)
 	if (timed_call(look_at_descriptors, w, sizeof(*w))) {
 		return true;
 	}
-	w->list.seen = DESCRIPTORS_UNKNOWN;
+	w->list.seen = DESCRIPTORS_TIMED_OUT;
 	w->n_seen = MAX(w->n_seen, w->list.n);
 	return false;
 }
@@ -167,5 +167,5 @@ bool descriptors_search(
 
 	for (size_t i = 0; i < w.list.n && fn(arg, &w.list.all[i]); i++) {
 	}
-	return is_done && w.list.seen != DESCRIPTORS_UNKNOWN;
+	return is_done && w.list.seen != DESCRIPTORS_NO_ROOM;
 }

@@ -20,7 +20,8 @@ struct proc_descriptor {
 };
 
 enum descriptors_seen {
-	DESCRIPTORS_UNKNOWN, /* looks have timed out */
+	DESCRIPTORS_TIMED_OUT,
+	DESCRIPTORS_NO_ROOM, /* not even the inspector can open a file */
 	DESCRIPTORS_HIDDEN,  /* the process has ended, or /proc does not show all */
 	DESCRIPTORS_FIRST,   /* there are more than TASK_FILES_MAX */
 	DESCRIPTORS_ALL,

@@ -32,7 +32,7 @@ bool task_has_open(uint32_t tid, uint64_t ino, int access)
 	bool found;
 
 	descriptors_list(tid != 0 ? task_process(tid) : 0, access == O_WRONLY, &list);
-	found = list.seen == DESCRIPTORS_UNKNOWN;
+	found = list.seen == DESCRIPTORS_TIMED_OUT;
 	for (size_t i = 0; i < list.n && !found; i++) {
 		const struct proc_file *file = &list.all[i].file;
 

@@ -320,16 +320,23 @@ a_writer_knows_the_group_and_mode_of_its_queue_after_a_restart() {
 	is_left replaced two
 }
 
-# Without descriptors, coordd cannot look into /proc.
+limit_open_files() { # NODE LIMIT
+	local pid
+	for pid in "$(node_pid "$1")" $(pgrep -P "$(node_pid "$1")" -x coordd-inspect); do
+		prlimit --pid "$pid" --nofile="$2":
+	done
+}
+
+# Without descriptors, coordd and its inspector cannot look into /proc.
 half_a_line_is_dropped_if_the_end_of_its_writer_is_unknown() {
 	local limit
 	touch "$(queue 1 unknown)" "$(queue 1 alone)"
 	limit=$(prlimit --pid "$(node_pid 1)" --nofile --output SOFT --noheadings --raw)
-	prlimit --pid "$(node_pid 1)" --nofile=3:
+	limit_open_files 1 3
 	dash -c 'perl -e "$1" >"$0"; true' "$(queue 1 unknown)" "$HALF"' kill 9, $$' || true
 	printf job >"$(queue 1 alone)" || true
 	printf 'three\nfour' | LC_ALL=C tee "$(queue 1 unknown)" 2>"$work/said" || true
-	prlimit --pid "$(node_pid 1)" --nofile="$limit":
+	limit_open_files 1 "$limit"
 	grep 'Input/output error' "$work/said"
 	is_dropped unknown ""
 	is_left unknown "one two three"
