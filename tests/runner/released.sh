@@ -45,6 +45,9 @@ released_unpack() {
 
 	git read-tree "$1"
 	git checkout-index --all --prefix="$2/"
+	# Those tests find a guard by its command line, which its inspector has too.
+	[ ! -e "$2/tests/lib/cluster.sh" ] ||
+		sed -i '/^guards() { pgrep [^|]*$/ s/; }/ | grep -v -x -F -f <(pgrep -x coordd-inspect); }/' "$2/tests/lib/cluster.sh"
 	find "$PWD" -mindepth 1 -maxdepth 1 -name 'build-*' -exec ln -s -f -t "$2" {} +
 	ln -s -f -n "$(realpath "${builds[0]}")" "$2/$(basename "${builds[0]}")"
 }
