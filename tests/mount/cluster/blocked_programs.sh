@@ -44,7 +44,7 @@ expect() { programs "$@" || { note "$1: $reply" && fail "$1: $reply"; }; } # COM
 
 # start_node [OPTION...]: unlike net_start, it takes over the mount of a coordd that was killed. Sets $started.
 start_node() {
-	nsenter --net="/run/netns/$(host 2)" "$work/coordd" --dir "$cluster/node2" --id 2 --mount "$(mnt 2)" --secret-file "$work/secret" \
+	nice -n -15 nsenter --net="/run/netns/$(host 2)" "$work/coordd" --dir "$cluster/node2" --id 2 --mount "$(mnt 2)" --secret-file "$work/secret" \
 		--peers "1=$NET.1:$NET_PORT,2=$NET.2:$NET_PORT,3=$NET.3:$NET_PORT" "${net_options[@]}" "$@" \
 		</dev/null >>"$cluster/node2/coordd.log" 2>&1 &
 	started=$!
@@ -144,13 +144,25 @@ a_lock_is_opened_during_a_search() { meets open_during_a_search; }
 
 # --- all kinds at once lose their locks, or keep them -------------------------------------------
 
+# The signals must fit into the margin of the lease. The tests that run beside this one must not decide that.
+prefer_node() {
+	local pid
+
+	for pid in $(processes_of_node); do
+		# shellcheck disable=SC2046 # its threads
+		renice -n -15 -p $(ls "/proc/$pid/task") >/dev/null || true # one may have ended
+	done
+}
+
 gather() {
+	prefer_node
 	expect gather running
 	expect block_here
 	expect answers
 }
 
 stop_coordd_in_a_crowd() {
+	prefer_node
 	expect gather stopped
 	expect contend
 	kill -STOP "$(node_pid 2)"
