@@ -163,7 +163,12 @@ static void on_stopped(void *ctx)
 
 static void shut_down(void *ctx)
 {
-	server_shutdown(((struct daemon *)ctx)->server, SHUTDOWN_MAX_MS);
+	struct daemon *d = ctx;
+
+	if (d->fs != NULL) {
+		fs_note_stop(d->fs);
+	}
+	server_shutdown(d->server, SHUTDOWN_MAX_MS);
 }
 
 static void finish_lines(void *ctx)

@@ -71,6 +71,9 @@ void fs_serve_closes(struct fs *fs);
  * accepted text is pushed, or after two seconds. It may be called at once, and not after
  * fs_close(). */
 void fs_finish_lines(struct fs *fs, void (*done)(void *ctx));
+/* The node is about to end its session. The search for the processes of its locks then runs in one
+ * turn of the loop, so that it is over before the locks are released. */
+void fs_note_stop(struct fs *fs);
 /* Unmount (lazily if busy), answer what still waits with ESHUTDOWN, then `closed`. */
 void fs_close(struct fs *fs, void (*closed)(void *ctx), void *ctx);
 /* Only unmount, lazily: the process is about to end at once, and no other one will follow. */

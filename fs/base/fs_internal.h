@@ -39,7 +39,8 @@ struct fs {
 	struct fs_options o; /* o.mountpoint: owned */
 	uv_loop_t *loop;     /* borrowed */
 	struct fuse_session *se;
-	dev_t dev; /* st_dev of the mount's files; 0: unknown */
+	dev_t dev;     /* st_dev of the mount's files; 0: unknown */
+	bool stopping; /* fs_note_stop() */
 	bool closing;
 	struct ids inodes;
 	struct ids handles;             /* open descriptions, of files and directories */

@@ -163,7 +163,7 @@ bool lost_signal_go_on(struct fs *fs)
 		if (more && pid != 0) {
 			signaller_send_to(s, pid);
 		}
-	} while (more && uv_hrtime() < end);
+	} while (more && (fs->stopping || uv_hrtime() < end));
 	signaller_end_turn();
 	if (!more && s->journal != NULL) {
 		warn_if_slow(fs, journal_head(s->journal));

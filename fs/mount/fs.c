@@ -343,6 +343,11 @@ static void stop_notifier(struct fs *fs)
 	}
 }
 
+void fs_note_stop(struct fs *fs)
+{
+	fs->stopping = true;
+}
+
 void fs_close(struct fs *fs, void (*closed)(void *ctx), void *ctx)
 {
 	struct core_listener nobody = {.ctx = NULL};
