@@ -157,6 +157,7 @@ a_reader_does_not_go_on_in_a_lost_write() {
 # second after its creation, they would have seen it.
 the_writer_of_a_new_value_is_told_that_it_went_with_the_session() {
 	local writer begin
+	wait_until 20 has_session 2 1 # a client learns late of the session that the last case has made node 1 open
 	mkfifo "$work/begun" "$work/end"
 	python3 - "$(value 1 begun)" "$work/begun" "$work/end" <<-'PYTHON' &
 		import errno, os, sys, time
