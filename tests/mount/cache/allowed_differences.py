@@ -9,6 +9,7 @@ import os
 
 READS = {"read", "pread", "sendfile", "mapped"}
 LOCKS = {"hold", "flock", "lockf"}
+RENAMES = {"rename", "rename_noreplace", "exchange"}
 
 
 @dataclasses.dataclass
@@ -24,6 +25,7 @@ class Difference:
     has_new_lock: bool  # see Reader
     was_kept: bool  # see History
     is_under_lock: bool  # see History
+    has_moved_directory: bool  # see History
 
 
 def reader_finishes_its_version(d):
@@ -65,6 +67,11 @@ def release_of_a_lock_takes_a_moment(d):
     return d.call in ("flock", "lockf", "getlk") and d.got in ("EAGAIN", True)
 
 
+def moved_directory_waits_for_renames(d):
+    """The kernel cannot follow the move of an open directory while any program renames between two directories."""
+    return d.got == "ESTALE" and d.has_moved_directory
+
+
 ALLOWED = [
     reader_finishes_its_version,
     kept_version_is_another_inode,
@@ -74,7 +81,7 @@ ALLOWED = [
 ]
 
 # The call is repeated, and has to give the right result soon.
-MAY_BE_LATE = [release_of_a_lock_takes_a_moment]
+MAY_BE_LATE = [release_of_a_lock_takes_a_moment, moved_directory_waits_for_renames]
 
 
 @dataclasses.dataclass
@@ -99,6 +106,7 @@ class History:
         self.readers = {}  # by process and description
         self.kept = set()  # (mount, inode): another node has emptied the file under a reader of that mount
         self.under_lock = set()  # processes that hold a lock, and since whose grant no other node has written
+        self.moved = set()  # mounts with an open directory to which another node has given another parent
 
     def reader(self, process, fd):
         return self.readers.get((process, self.description.get(fd, fd)))
@@ -124,7 +132,16 @@ class History:
             return self.inode_of(arguments[1]), True
         return None, False
 
+    def note_moves(self, process, call, *names):
+        if call not in RENAMES or os.path.dirname(names[0]) == os.path.dirname(names[1]):
+            return
+        moving = [name for name in names[: 2 if call == "exchange" else 1] if os.path.isdir(f"{self.local}/{name}")]
+        for (other, _), reader in self.readers.items():
+            if self.are_apart(process, other) and reader.inode in map(self.inode_of, moving):
+                self.moved.add(other % self.mounts)
+
     def before(self, process, *call):
+        self.note_moves(process, *call)
         inode, empties = self.change_by(process, *call)
         if inode is not None:
             self.under_lock = {other for other in self.under_lock if not self.are_apart(process, other)}
@@ -177,4 +194,5 @@ class History:
             has_new_lock=bool(reader and reader.has_new_lock),
             was_kept=(process % self.mounts, self.processes[process].call("inode", fd)) in self.kept,
             is_under_lock=process in self.under_lock,
+            has_moved_directory=process % self.mounts in self.moved,
         )

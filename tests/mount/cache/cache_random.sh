@@ -2,7 +2,7 @@
 # cache_random.sh - random calls on values, by random_files.py on two servers and a client,
 # by locked_updates.py, and by fio.
 #
-#   COORDFS_VALUES_S=3600 COORDFS_SEED=7 tests/mount/cache/cache_random.sh   time for each case; default 12 s
+#   COORDFS_VALUES_S=3600 COORDFS_SEED=7 tests/mount/cache/cache_random.sh   about so long is each case; default 12 s
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
@@ -18,10 +18,11 @@ if [ -z "${COORDFS_ON_CLIENTS:-}" ]; then
 fi
 
 # compare SEED NODE...: checks that calls through the mounts of these nodes have the same results as on a local disk.
+# A seed takes about a second. Their number is fixed, so a faster machine meets no other ones.
 compare() {
 	local seed=$1
 	shift
-	"$SOURCE/tests/mount/cache/random_files.py" --seed "$seed" --seconds "$LONG_S" \
+	"$SOURCE/tests/mount/cache/random_files.py" --seed "$seed" --seeds "$LONG_S" \
 		"${@/#/"$cluster/mnt"}" >"$work/compared.$seed"
 }
 
@@ -31,7 +32,7 @@ nodes_share_files_as_on_one_disk() {
 	local -A comparisons=()
 
 	mkdir "$(value 1 random)"
-	for seed in 1 1002 2001 "$SEED"; do
+	for seed in "$SEED" 1002 2001 14101; do # 14112 has found a gap in the model
 		compare "$seed" {1,2,"$third"}/cache/random &
 		comparisons[$seed]=$!
 	done

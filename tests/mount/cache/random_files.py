@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """random_files.py - random calls on files must give the same results as on a local disk.
 
-usage: random_files.py [--seed N] [--seconds S] [--without CALL,CALL...] DIR...     one directory, by several mounts
+usage: random_files.py [--seed N] [--seeds COUNT] [--without CALL,CALL...] DIR...     one directory, by several mounts
        random_files.py --replay FILE DIR...     the calls that a difference was reported with
 
 Several processes make one call at a time, so the order is known. Each call is made twice: in a local
@@ -305,8 +305,8 @@ def report(found):
 
 def main():
     options = argparse.ArgumentParser(usage=__doc__.split("usage: ")[1])
-    options.add_argument("--seed", type=int, default=random.randrange(1 << 32))
-    options.add_argument("--seconds", type=float, default=10)
+    options.add_argument("--seed", type=int, default=1)
+    options.add_argument("--seeds", type=int, default=10)
     options.add_argument("--without", default="")
     options.add_argument("--replay", type=argparse.FileType())
     options.add_argument("dirs", nargs="+")
@@ -318,14 +318,11 @@ def main():
             report(found)
         return
     without = options.without.split(",")
-    end = time.monotonic() + options.seconds
-    for seed in itertools.count(options.seed):
+    for seed in range(options.seed, options.seed + options.seeds):
         found = random_steps(seed, options.dirs, without)
         if found:
             print(f"# seed {seed}, after {len(found[0])} calls")
             report(minimise(found, options.dirs))
-        if time.monotonic() > end:
-            break
     print(f"seeds {options.seed} to {seed}, {STEPS} calls each; allowed differences: {dict(allowed)}")
 
 
