@@ -170,6 +170,9 @@ each_master_has_a_replica() {
 	done
 }
 
+# Redis gives a planned failover up after five seconds.
+hands_over_to() { redis "$1" cluster failover && comes_true 6000 is_master "$1"; } # REPLICA
+
 # Lets a replica take over from a master, which is killed, paused, or told to hand over.
 replace_a_master() { # HOW OFTEN BEFORE
 	local master replica pid
@@ -181,7 +184,7 @@ replace_a_master() { # HOW OFTEN BEFORE
 	case $(($1 % 3)) in
 	0) kill -KILL "$pid" ;;
 	1) kill -STOP "$pid" ;;
-	2) redis "$replica" cluster failover ;;
+	2) wait_until 30 hands_over_to "$replica" ;;
 	esac
 	wait_until 30 is_master "$replica"
 	case $(($1 % 3)) in

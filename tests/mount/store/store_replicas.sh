@@ -88,20 +88,26 @@ serve_in_cluster() { serve "$1" "cluster-enabled yes" "cluster-port $((base + 1)
 
 add_to_cluster() { # SERVER
 	serve_in_cluster "$1"
+	redis "$1" cluster set-config-epoch "$1"
 	redis "$1" cluster meet 127.0.0.1 "$base" $((base + 1))
 	wait_until 20 redis "$1" cluster replicate "$(redis 1 cluster myid)"
 }
 
 knows_the_late_one() { redis "$1" cluster nodes | grep "127.0.0.$LATE:.*slave" >/dev/null; } # SERVER
 
-# With FORCE, the old master does not pause its writers.
+knows_the_slots() { redis "$1" cluster info | grep ^cluster_state:ok >/dev/null; } # SERVER
+
+# With TAKEOVER, as with FORCE, the old master does not pause its writers. It needs no vote, which Redis asks for only once, and refuses
+# while the epochs of new servers still change. So the master gets an epoch that needs no change.
 in_a_redis_cluster() {
 	begin_anew
 	serve_in_cluster 1
+	redis 1 cluster set-config-epoch 100
 	redis 1 cluster addslotsrange 0 16383
 	set_up add_to_cluster "redis://127.0.0.1:$base"
 	wait_until 20 knows_the_late_one 1
-	promote redis "$LATE" cluster failover force
+	wait_until 20 knows_the_slots "$LATE"
+	promote redis "$LATE" cluster failover takeover
 	no_job_is_lost "$LATE"
 }
 
