@@ -120,6 +120,7 @@ large_ones_are_heard() { api 1 /lock/acquire --data-binary "@$work/spaces" | gre
 odd_connections_are_survived() {
 	cat >"$work/odd.py" <<-'PYTHON'
 		import os, random, socket, struct, sys
+		random.seed(os.environ["COORDFS_SEED"])
 		address = ("127.0.0.1", int(sys.argv[1]))
 		ask = b'POST /lock/acquire HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: %d\r\n\r\n%s'
 		def post(body): return ask % (len(body), body)
@@ -149,7 +150,7 @@ odd_connections_are_survived() {
 		    if i % 3 == 2: rest.append(s)
 		    else: s.close()
 		for _ in range(300):
-		    s = connect(os.urandom(random.randrange(1, 3000)) + b'\r\n\r\n')
+		    s = connect(random.randbytes(random.randrange(1, 3000)) + b'\r\n\r\n')
 		    rest.append(s)
 		# More silent connections than the limit: a client that sends a request is still served.
 		for _ in range(1500): rest.append(socket.create_connection(address))

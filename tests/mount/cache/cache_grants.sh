@@ -208,7 +208,7 @@ while_the_writer_is_silent() {
 a_holder_can_give_up_waiting_for_a_value() {
 	while_the_writer_is_silent given-up
 	expect_status 1 flock -w 0.5 "$(lock 1 silent)" true
-	flock -w 20 "$(lock 2 silent)" true 3<&- 4>&-
+	flock -w $((20 * SLOW)) "$(lock 2 silent)" true 3<&- 4>&-
 	expect_failure mkdir "$(lock 1 silent)" 2>"$work/error"
 	grep 'Connection timed out' "$work/error"
 	wait_until 20 is_free 2 silent

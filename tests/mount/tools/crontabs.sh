@@ -549,7 +549,7 @@ late_output_is_mailed_after_an_edit_and_at_a_stop() {
 	echo >&7
 	wait_until 10 grep 'job late: done' said1
 	wait_until 10 defers_signals "$turn"
-	timeout 60 seq 200000 >&8 # more than the pipes hold
+	timeout $((60 * SLOW)) seq 200000 >&8 # more than the pipes hold
 	stop 1
 	grep -x 1000 mails
 }
