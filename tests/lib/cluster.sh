@@ -4,7 +4,8 @@
 #
 # A test sources this, calls cluster_up, defines cases (functions whose names are sentences) and ends with
 # run_cases. A case runs in a subshell under `set -e`. Its trace goes to a log that is shown only if the
-# case fails. Processes that a case has started are killed, by pid, when the case ends.
+# case fails. Processes that a case has started are killed, by pid, when the case ends. The next case begins when the
+# cluster has recovered.
 #
 #   COORDFS_BUILD  build directory whose coordd and tools are tested (default build)
 #   COORDFS_SLOW   factor for all time limits (default 1; more under sanitizers)
@@ -12,7 +13,7 @@
 #   COORDFS_STORE_INLINE  coordd's --store-inline, to repeat a test of small messages or values with their bytes in the store
 #   COORDFS_ON_CLIENTS  1: the mounts of the test are client mounts; see on_clients.sh
 #   COORDFS_CASES  only the cases whose names match this regular expression run (default: all)
-#   COORDFS_SEED   of RANDOM in each case. A job in the background calls seed_random
+#   COORDFS_SEED   of RANDOM in each case (default 1). A job in the background calls seed_random
 #   COORDFS_SLOT   must differ between tests that run at the same time, which choose ports by it (default 0)
 
 set -euo pipefail
@@ -24,7 +25,8 @@ BUILD=$(cd "$SOURCE" && cd "${COORDFS_BUILD:-build}" && pwd -P)
 # shellcheck disable=SC2034 # for the tests
 TOOLS=$BUILD/tests/mount
 SLOW=${COORDFS_SLOW:-1}
-SEED=${COORDFS_SEED:-$RANDOM}
+SEED=${COORDFS_SEED:-1}
+export COORDFS_SEED=$SEED
 NAME=$(basename "$0" .sh)
 # The number of flock(2), as /proc/PID/syscall shows it.
 case $HOSTTYPE in
@@ -171,11 +173,26 @@ has_lines_at_least() { [ "$(wc -l <"$1")" -ge "$2" ]; } # FILE COUNT
 
 # --- the cluster --------------------------------------------------------------------------------
 
-mc() {
-	local verb=$1
-	shift
-	"$SOURCE/mount-cluster.sh" "$verb" --dir "$cluster" "$@"
+# await_cluster STATE [DIR]: waits until the machines that run have "agreed" or "settled". settle.py says what that means.
+await_cluster() { python3 -S "$SOURCE/tests/lib/settle.py" "$1" "${2:-$cluster}" $((30 * SLOW)); }
+
+is_paused() { ! grep -q '^State:.[^TZ]' "/proc/$1"/task/*/status; } # PID
+
+# control DIR VERB [ARGUMENT...]: calls mount-cluster.sh, and waits for the effect. A killed process has closed its files, each thread
+# of a paused one stands still, and all machines know of a start or a stop.
+control() {
+	local pid=
+
+	[[ $2 != @(kill|pause) ]] || read -r pid <"$1/node$3/coordd.pid" || true # mount-cluster.sh says what is wrong
+	"$SOURCE/mount-cluster.sh" "$2" --dir "$1" "${@:3}" || return
+	case $2 in
+	kill) wait_until 5 is_gone "$pid" ;;
+	pause) wait_until 5 is_paused "$pid" ;;
+	up | start | restart | stop) await_cluster agreed "$1" ;;
+	esac
 }
+
+mc() { control "$cluster" "$@"; } # VERB [ARGUMENT...]
 
 # listened_on: the ports of this machine at which a socket listens, in hexadecimal.
 listened_on() { awk '$4 == "0A" { sub(/.*:/, "", $2); print $2 }' /proc/net/tcp*; }
@@ -500,12 +517,24 @@ make_whole() {
 
 seed_random() { RANDOM=$((SEED + $1)); } # NUMBER OF THE JOB
 
+# Has a node logged something since the last case began? Each start, end, election and lost connection is logged.
+was_disturbed() {
+	local log
+
+	for log in "$cluster"/node*/coordd.log; do
+		[ ! -e "$log" ] || [ "$log" -ot "$work/case.pid" ] || return 0
+	done
+	return 1
+}
+
 run_case() {
 	local name=$1 rc began took
 	local label=$NAME:${1//_/ }
+	local -a settle=(:)
 
 	echo "$EPOCHSECONDS mount: $label" >"$running_file"
 	rm -f "$work/notes"
+	[ "$name" = the_cluster_goes_down_and_leaves_nothing ] || ! was_disturbed || settle=(await_cluster settled)
 	began=$(now_ms)
 	watchdog_start
 	set +e
@@ -517,6 +546,7 @@ run_case() {
 		PS4='+ $EPOCHREALTIME ${FUNCNAME[0]:-}:$LINENO '
 		seed_random 0
 		set -x
+		"${settle[@]}" || fail "the case before this one has left a cluster that does not settle"
 		"$name"
 	)
 	rc=$?

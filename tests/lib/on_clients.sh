@@ -14,7 +14,7 @@ servers=$cluster
 cluster=$work/clients
 mkdir "$cluster"
 
-on_servers() { "$SOURCE/mount-cluster.sh" "$1" --dir "$servers" "${@:2}"; }
+on_servers() { control "$servers" "$@"; }
 
 # Not ln -f, which looks at the target: a paused mount would not answer.
 link_to() { [ -L "$cluster/$2" ] || ln -s "$servers/$1" "$cluster/$2"; } # TARGET NAME
@@ -36,13 +36,11 @@ link_clients() {
 # Not by mount-cluster.sh: on a busy machine, two calls of it would use up much of the lease of a node that waits meanwhile.
 signal_both() { kill "-$1" "$(node_pid "$2")" "$(node_pid "-server$2")"; } # SIGNAL NODE
 
-is_paused() { grep -q '^State:.T' "/proc/$(node_pid "$1")/status"; } # NODE
-
 mc() {
 	case $1:${2:-} in
 	up:-n) on_servers up --coordd "$work/bin/coordd" --clients "$3" "${@:2}" ;;
 	start:*) on_servers start "$2" && on_servers start "c$2" ;;
-	pause:*) signal_both STOP "$2" && wait_until 5 is_paused "$2" && wait_until 5 is_paused "-server$2" ;;
+	pause:*) signal_both STOP "$2" && wait_until 5 is_paused "$(node_pid "$2")" && wait_until 5 is_paused "$(node_pid "-server$2")" ;;
 	resume:*) signal_both CONT "$2" ;;
 	stop:* | restart:* | kill:*) on_servers "$1" "c$2" && on_servers "$1" "$2" ;;
 	*) on_servers "$@" ;;
