@@ -22,7 +22,8 @@ cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
 usage() {
 	cat <<'TEXT'
-usage: tests/run.sh [long|all|release|quick|kubernetes]
+usage: tests/run.sh [long|all|release|seeds|quick|kubernetes]
+       tests/run.sh changed [COMMIT]
        tests/run.sh unit|sim|fuzz|mount|released|kernel|lint|coverage [NAME]
        tests/run.sh histories [--minutes N | --seed N]
 
@@ -44,6 +45,12 @@ longest fault tests, more histories, and the simulator's planted bugs. Nearly al
 sanitizers, all those of locks, queues, values and programs on client mounts, and those of queues and values
 on Redis. Called again, it goes on where it was stopped: a test that has passed is not repeated while the
 programs and the test are unchanged. Its last lines name the tests that are left.
+
+"seeds" runs what depends on a seed with new ones, in about an hour: the unit tests, simulations, generated
+histories and some mount tests. "release" draws a seed for its unit and mount tests. All others have fixed seeds.
+
+"changed" runs each mount test that was added or edited since COMMIT twenty times, beside a busy loop. The default
+is the branch's upstream.
 
 "released" runs the mount tests of the last release, from the history of git, against the new programs, as
 "release" does at its end. Only the cases in tests/release/differences.txt may fail.
@@ -75,6 +82,8 @@ environment:
                     more in a whole suite, at most 32)
   COORDFS_SLOW      the limits of the mount tests are multiplied by it (default: about 4 for each test that shares
                     a processor, under sanitizers 2 more)
+  COORDFS_SEED      of the mount tests (default 1)
+  COORDFS_SIMULATIONS, COORDFS_HISTORIES_MINUTES   so many new seeds has "seeds" (default 500, and 30 minutes)
   COORDFS_CASES     mount tests run only the cases whose names match this regular expression
   COORDFS_CASE_S    a case of a mount test that takes longer has hung: see tests/lib/watchdog.sh
   COORDFS_RELEASE   "released" takes its tests from this commit (default: the last release)
@@ -92,7 +101,7 @@ environment:
   COORDFS_LINK, COORDFS_LINK_MB   see tests/mount/cluster/slow_link.sh
   COORDFS_CATCH_UP_S  see tests/mount/cluster/catching_up.sh
   COORDFS_HANGS     see tests/mount/cluster/pause_node.sh
-  COORDFS_CALLS, COORDFS_GRANTS, COORDFS_SEED   see tests/mount/locks/random_locks.sh
+  COORDFS_CALLS, COORDFS_GRANTS   see tests/mount/locks/random_locks.sh
   COORDFS_SUITES    see tests/mount/programs/programs_npm.sh
   COORDFS_VALUES, COORDFS_VALUES_S, COORDFS_CLIENTS   see tests/mount/cache/cache_basic.sh, cache_coherence.sh
   COORDFS_BACKLOG_MIB  see tests/lib/backlog.sh
@@ -147,6 +156,10 @@ export UBSAN_OPTIONS=${UBSAN_OPTIONS:-print_stacktrace=1:halt_on_error=1}
 . tests/runner/coverage.sh
 # shellcheck source=tests/runner/released.sh
 . tests/runner/released.sh
+# shellcheck source=tests/runner/seeds.sh
+. tests/runner/seeds.sh
+# shellcheck source=tests/runner/changed.sh
+. tests/runner/changed.sh
 # shellcheck source=tests/runner/suites.sh
 . tests/runner/suites.sh
 
@@ -218,6 +231,8 @@ run() { # KIND NAME
 	short) run_short ;;
 	long) run_long ;;
 	release) run_release ;;
+	seeds) run_seeds ;;
+	changed) run_changed "$2" ;;
 	esac
 }
 
@@ -237,7 +252,7 @@ install_for() {
 		# Other systems than Debian do not have all programs of the tests.
 		echo "going on: the tests that need these will fail or be skipped" >&2
 	fi
-	[[ $1 != @(all|long|release|released|mount|histories|coverage) ]] || deps_unpack build-servers "${DEPS_UNPACKED[@]}" || true # their cases are skipped
+	[[ $1 != @(all|long|release|seeds|changed|released|mount|histories|coverage) ]] || deps_unpack build-servers "${DEPS_UNPACKED[@]}" || true # their cases are skipped
 }
 
 # prepare KIND: installs the packages, and makes the builds, that these tests need. For "all", the build with
@@ -261,7 +276,7 @@ prepare() {
 	build_report gcc
 	case $1 in
 	all) build_start asan idle ;;
-	long | release | unit | sim | fuzz | mount)
+	long | release | seeds | changed | unit | sim | fuzz | mount)
 		build_start asan
 		build_report asan
 		;;
@@ -287,7 +302,7 @@ main() {
 		exit 0
 		;;
 	all) parts=(short long) ;;
-	quick | short | long | release | unit | sim | fuzz | mount | released | histories | kernel | kubernetes | lint | coverage) ;;
+	quick | short | long | release | seeds | changed | unit | sim | fuzz | mount | released | histories | kernel | kubernetes | lint | coverage) ;;
 	*)
 		usage >&2
 		exit 2

@@ -1,4 +1,5 @@
 # Runs the short and the long tests on Debian 12. Once a week, and for release.yml, it runs `tests/run.sh release`, which has the rest.
+# nightly.yml calls it for `tests/run.sh seeds`.
 name: CI
 
 on:
@@ -9,8 +10,8 @@ on:
     - cron: '17 3 * * 0'
   workflow_call:
     inputs:
-      release:
-        type: boolean
+      suite:
+        type: string
         required: true
 
 permissions:
@@ -23,7 +24,7 @@ concurrency:
 jobs:
   tests:
     runs-on: ubuntu-24.04
-    timeout-minutes: ${{ (inputs.release || github.event_name == 'schedule') && 360 || 60 }} # GitHub ends any job after 360
+    timeout-minutes: ${{ (inputs.suite || github.event_name == 'schedule') && 360 || 60 }} # GitHub ends any job after 360
     steps:
       - uses: actions/checkout@v4
         with:
@@ -35,7 +36,7 @@ jobs:
       # must not be an overlay.
       - name: Run the test suite
         env:
-          SUITE: ${{ (inputs.release || github.event_name == 'schedule') && 'release' || 'all' }}
+          SUITE: ${{ inputs.suite || github.event_name == 'schedule' && 'release' || 'all' }}
         run: |
           docker run --rm --privileged --pid=host --network=host --cgroupns=host --shm-size=2g \
             --volume /var/tmp --volume "$PWD:/src" --workdir /src debian:12 sh -ec '

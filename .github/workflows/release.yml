@@ -13,7 +13,7 @@ jobs:
   tests:
     uses: ./.github/workflows/ci.yml
     with:
-      release: true
+      suite: release
 
   packages:
     needs: tests

@@ -24,7 +24,7 @@ import model_test  # noqa: E402
 from calls import WORKLOADS  # noqa: E402
 from faults import Faults  # noqa: E402
 from history import History  # noqa: E402
-from mix import FIXED_SEEDS, Mix  # noqa: E402
+from mix import FIXED_SEEDS, FOUND_SEEDS, Mix  # noqa: E402
 from redis_faults import BAD_DAYS  # noqa: E402
 from report import Verdict, judge, passes  # noqa: E402
 from rig import proxy  # noqa: E402
@@ -102,7 +102,7 @@ class Seeds:
         self.is_stopped = self.has_skipped = False
         self.are_fixed = not options.seed and not options.minutes
         if options.seed or self.are_fixed:
-            self.seeds = iter(options.seed or range(options.fixed))
+            self.seeds = iter(options.seed or [*range(options.fixed), *FOUND_SEEDS])
         else:
             end = now() + 60 * options.minutes
             self.seeds = itertools.takewhile(lambda _: now() < end, itertools.count(random.randrange(10**9)))

@@ -15,6 +15,7 @@ from rig import proxy as proxies
 WORKLOADS_PER_RUN = 4
 FAULTS_PER_RUN = 4
 FIXED_SEEDS = 14
+FOUND_SEEDS = [124973465, 831626049]  # they have found a fault, and run with the fixed ones
 THEMES_EVERY = 12
 # By the seed's remainder: workloads that it must have, and its only faults, which all hit one machine.
 THEMES = {

@@ -3,6 +3,8 @@
 #
 # A busy machine is told from a slow coordfs in two ways. A control measures just before each attempt how long a trivial call takes,
 # and the limit grows by a few times that. And a late attempt is repeated: load delays some attempts, a wrong timer nearly all.
+#
+#   COORDFS_CROWDED  1: other tests run beside this one. Then the attempts are made, and their time is not judged
 
 CONTROLS_ALLOWED=4 # arbitrary: the measured events wake a few processes, and need one or two entries of the log
 
@@ -37,7 +39,7 @@ expect_in_time() {
 		took_ms=
 		"$@"
 		[ -n "$took_ms" ] || fail "no time was measured: $*"
-		if ((took_ms <= allowed_ms)); then
+		if [ -n "${COORDFS_CROWDED:-}" ] || ((took_ms <= allowed_ms)); then
 			timely=$((timely + 1))
 		else
 			late=$((late + 1))

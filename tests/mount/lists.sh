@@ -40,6 +40,10 @@ UNSANITIZED="api_crowd cache_coherence cache_pages cache_writeback delegation le
 	queue_workers queue_idioms programs_languages discovery poor_network store_lag bad_server_near bad_server_far help_examples week whole_week
 	archive benchmarks clean_container containers debian_kernel default_container helm_chart inotify_kills kill_steps link_time manual mount_cluster no_mount newest_libfuse package publish readme_tour resumed_release runner site store_bulk supervisor_limits upgrade upgrade_leased"
 
+# They measure time, so they run alone, after the other long tests. Those that are short tests also run among these, and leave the time
+# out there: see tests/lib/timing.sh.
+TIMED="blocked_programs cache_writeback flock_death partition"
+
 # Those of "quick", which use no program beyond the packages of the build.
 QUICK="as_a_file cache_pages flock_basic forced queue_dead queue_order views"
 

@@ -32,8 +32,6 @@ coverage_report() {
 		python3 -S tests/lib/unreached.py "$1/coverage.lcov" "$1/unreached.txt"
 }
 
-plan_ci() { plan_short && plan_long; }
-
 # run_coverage NAME: runs these mount tests, or all tests of CI but the linters.
 run_coverage() {
 	[ "${#builds[@]}" != 0 ] || return 0
@@ -50,6 +48,7 @@ run_coverage() {
 		meson_report sim
 		run_histories
 		run_mount "$SUITE_JOBS" plan_ci
+		run_mount 1 plan_timed
 	fi
 	if coverage_report "${builds[0]}"; then
 		ok "coverage: ${builds[0]}/unreached.txt lists what no test has reached"

@@ -79,12 +79,18 @@ lint_unit_list() {
 lint_mount_lists() {
 	local name rc=0
 
-	for name in $SHORT $RELEASE $APART $SANITIZED $ON_CLIENTS $UNSANITIZED $WITHOUT_MOUNTS $QUICK $LONGEST $HEAVY; do
+	for name in $SHORT $RELEASE $APART $SANITIZED $ON_CLIENTS $UNSANITIZED $WITHOUT_MOUNTS $QUICK $LONGEST $HEAVY $TIMED; do
 		if ! compgen -G "tests/mount/*/$name.sh" >/dev/null; then
 			echo "$1: there is no test $name"
 			rc=1
 		fi
 	done
+	while read -r name; do
+		if ! is_listed "$TIMED" "$name"; then
+			echo "$1: TIMED lacks $name, which measures time"
+			rc=1
+		fi
+	done < <(grep -l -w expect_in_time tests/mount/*/*.sh)
 	return "$rc"
 }
 

@@ -37,7 +37,7 @@ mount_test() {
 	[ -z "${4:-}" ] || sizes+=(COORDFS_ON_CLIENTS=1)
 	slow=${COORDFS_SLOW:-$slow}
 	env COORDFS_BUILD="$2" COORDFS_SLOW="$slow" COORDFS_SLOT=$((${COORDFS_SLOT:-0} + $1)) TMPDIR="$dir" COORDFS_RUNNING="$running_file" \
-		${sizes[@]+"${sizes[@]}"} timeout -k 10 $((600 * slow)) "$3" </dev/null >"$dir.out" 2>&1 || rc=$?
+		COORDFS_CROWDED="$crowded" ${sizes[@]+"${sizes[@]}"} timeout -k 10 $((600 * slow)) "$3" </dev/null >"$dir.out" 2>&1 || rc=$?
 	echo "$rc $((SECONDS - began))" >"$dir.rc"
 }
 
@@ -86,7 +86,7 @@ is_heavy() { is_listed "$HEAVY" "$1"; } # FILE
 
 # run_mount JOBS PLAN [ARGUMENT]: runs the mount tests that the function PLAN prints, JOBS at a time, because they mostly wait.
 run_mount() {
-	local build file on slot pid heavy_free=$(((PROCESSORS + 1) / 2))
+	local build file on slot pid crowded="" heavy_free=$(((PROCESSORS + 1) / 2))
 	local -a free=() test=() heavy=() light=()
 
 	[ "${#builds[@]}" != 0 ] || return 0
@@ -106,6 +106,7 @@ run_mount() {
 			light+=("$build $file $on")
 		fi
 	done < <("${@:2}")
+	(($1 == 1 || ${#heavy[@]} + ${#light[@]} == 1)) || crowded=1
 	while ((${#heavy[@]} + ${#light[@]} + ${#test[@]} > 0)); do
 		if ((${#free[@]} > 0 && ${#heavy[@]} > 0 && heavy_free > 0)); then
 			mount_start "${heavy[0]}"

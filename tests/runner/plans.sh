@@ -25,6 +25,9 @@ is_listed() { # LIST FILE
 	[[ " $1 " == *[[:space:]]"${name%.sh}"[[:space:]]* ]]
 }
 
+# build_in_ci FILE: prints the build on which the long tests run it.
+build_in_ci() { if is_listed "$SANITIZED" "$1"; then echo "${builds[-1]}"; else echo "${builds[0]}"; fi; }
+
 # Each of the functions plan_... prints a line "BUILD FILE [clients]" for each run of a mount test.
 
 plan_short() {
@@ -42,12 +45,22 @@ plan_long() {
 	for file in $(mount_files ""); do
 		if [ "${#builds[@]}" -gt 1 ] && is_listed "$SANITIZED" "$file"; then
 			echo "${builds[1]} $file"
-		elif ! is_listed "$SHORT $RELEASE" "$file"; then
+		elif ! is_listed "$SHORT $RELEASE $TIMED" "$file"; then
 			echo "${builds[0]} $file"
 		fi
 	done
 	for file in $(mount_files "$ON_CLIENTS"); do
 		echo "${builds[0]} $file clients"
+	done
+}
+
+plan_ci() { plan_short && plan_long; }
+
+plan_timed() {
+	local name
+
+	for name in $TIMED; do
+		echo "${builds[0]} $(mount_files "$name")"
 	done
 }
 

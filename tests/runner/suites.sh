@@ -2,7 +2,8 @@
 # suites.sh - the part of tests/run.sh that says what the short, the long and the release tests are, and what runs beside what.
 #
 # Linters and simulations need processors but no exact timing, and the mount tests and histories the opposite. So the first two run
-# in the background of the others. The histories run without mount tests, which they would starve.
+# in the background of the others. The histories run without mount tests, which they would starve. The mount tests that measure time
+# run last, and alone.
 # shellcheck disable=SC2154 # variables of run.sh
 
 RELEASE_HISTORIES=20
@@ -71,6 +72,7 @@ run_long() {
 	on_build "${builds[-1]}" run_meson fuzz ""
 	run_mount "$SUITE_JOBS" plan_long
 	finished "$simulations" "$linting"
+	run_mount 1 plan_timed
 	meson_report sim
 	lint_report_if_strict "$linters"
 }
@@ -80,6 +82,8 @@ run_long() {
 RELEASE_LINTERS="$FAST_LINTERS shellcheck $SLOW_LINTERS"
 
 plan_whole_release() { plan_short && plan_release; }
+
+plan_untimed_release() { plan_whole_release | grep -v -x -F -f <(plan_timed); }
 
 # shellcheck disable=SC2046,SC2086 # several names
 release_labels() {
@@ -112,6 +116,7 @@ run_release() {
 	skip_missing_actionlint
 	[ "${#builds[@]}" != 0 ] || return 0
 	resume_start release_labels
+	draw_seed # only now, or no earlier result would count
 	for build in "${builds[@]}"; do
 		for suite in unit fuzz; do
 			names=$(due_names "$suite" "$build" $(meson_names "$build" "$suite") | xargs)
@@ -133,6 +138,7 @@ run_release() {
 			on_build "$build" run_meson sim "$name"
 		done
 	done
-	run_mount "$SUITE_JOBS" plan_whole_release
+	run_mount "$SUITE_JOBS" plan_untimed_release
+	run_mount 1 plan_timed
 	running "the tests of the last release" run_released ""
 }

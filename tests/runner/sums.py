@@ -18,7 +18,7 @@ PRODUCT = "api common core ctl daemon fs coordd.p coordctl.p".split()  # the fol
 SCRIPTS = "mount-cluster.sh etc debian docker"  # users run these too
 MANUAL = "docs README.md CHANGELOG.md CONTRIBUTING.md"
 READ_BY_SUITE = {"unit": f"{MANUAL} bench/charts", "sim": "tests/sim/scenarios", "fuzz": "tests/fuzz/corpus"}
-HARMLESS = {f"COORDFS_{name}" for name in ("BUILD", "SLOT", "JOBS", "SLOW", "CASE_S")}
+HARMLESS = {f"COORDFS_{name}" for name in ("BUILD", "SLOT", "JOBS", "SLOW", "CASE_S", "CROWDED")}
 
 MOUNT_TESTS = {script.stem: script for script in Path("tests/mount").glob("*/*.sh")}
 

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# runner.sh - tests/run.sh says what is running, and reports unit tests that hang, leave a process, or skip a case.
+# runner.sh - tests/run.sh says what is running, reports unit tests that hang, leave a process, or skip a case,
+# and repeats the mount tests of a change.
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
@@ -71,9 +72,45 @@ a_skipped_case_has_its_reason_and_fails_ci() {
 	COORDFS_EXPECTED_SKIPS=$SOURCE/.ci/expected-skips expect_status 1 tests/run.sh unit skips
 }
 
+# noting_test FOLDER/NAME [TEXT]: a mount test that notes its name, its seed, and whether it shares the machine.
+noting_test() {
+	# shellcheck disable=SC2016 # that test expands it
+	printf '%s\n' '#!/bin/sh' "# ${2:-}" "echo ${1#*/}"' ${COORDFS_SEED:-} ${COORDFS_CROWDED:+crowded} >>ran' 'echo ok it works' |
+		install -D /dev/stdin "tests/mount/$1.sh"
+}
+
+the_tests_of_a_change_are_repeated_and_those_that_measure_time_run_alone() {
+	need_mounts
+	command -v git >/dev/null || skip "no git"
+	cp -a "$project" "$work/changed"
+	cd "$work/changed"
+	rm -rf tests/mount/more
+	noting_test more/same
+	noting_test more/edited
+	noting_test more/caller 'runs program.py'
+	noting_test more/flock_death
+	echo 'import module' >tests/mount/more/program.py
+	touch tests/mount/more/module.py
+	git init -q
+	git add tests/mount
+	git -c user.name=test -c user.email=test@localhost commit -qm before
+	COORDFS_BUILD=$project/build tests/run.sh changed HEAD
+	absent ran
+
+	noting_test more/added
+	echo | tee -a tests/mount/more/{edited.sh,module.py,flock_death.sh}
+	COORDFS_BUILD=$project/build COORDFS_JOBS=2 env -u COORDFS_SEED tests/run.sh changed HEAD >"$work/said"
+	expect_equal "20 added crowded;20 caller crowded;20 edited crowded;20 flock_death" \
+		"$(sort ran | uniq -c | sed 's/^ *//' | paste -s -d ';')" "the runs"
+	expect_equal flock_death "$(tail -n 20 ran | uniq)" "the last runs"
+	expect_status 1 env COORDFS_BUILD="$project/build" tests/run.sh changed >"$work/said"
+	grep 'name the commit before the change' "$work/said"
+}
+
 run_cases \
 	a_running_unit_test_is_shown \
 	a_running_case_is_shown \
 	a_unit_test_that_hangs_is_ended_and_named \
 	a_process_that_a_unit_test_leaves_is_not_waited_for \
-	a_skipped_case_has_its_reason_and_fails_ci
+	a_skipped_case_has_its_reason_and_fails_ci \
+	the_tests_of_a_change_are_repeated_and_those_that_measure_time_run_alone
