@@ -58,4 +58,77 @@ a_restore_takes_the_bytes_from_redis_and_names_the_dropped_jobs() {
 	rm "$(queue 1 mail)" "$(queue 1 old)"
 }
 
-run_cases a_restore_takes_the_bytes_from_redis_and_names_the_dropped_jobs what_is_in_redis_is_listed_and_the_rest_is_written
+# --- each cause alone ----------------------------------------------------------------------------------------------
+
+# Each of these puts one large job into the queue "alone", and prints its id.
+
+waiting_job() { push_id alone "$(large job)"; }
+
+job_of_two_lines() { push_id alone "$(large $'two\nlines')"; }
+
+delayed_job() { push_id --delay 1d alone "$(large job)"; }
+
+retried_job() { waiting_job && expect_status 1 ctl queue run -1 --delay 1d alone -- false; }
+
+dead_letter() { waiting_job && expect_status 1 ctl queue run -1 --dead 1 alone -- false; }
+
+is_in_state() { ctl --json queue show alone "$1" | jq -e ".state == \"$2\""; } # ID STATE
+
+# Checks J40.
+each_job_that_redis_has_dropped_alone_fails_a_queue_restore() {
+	local make state name id
+	in_new_dir
+	while read -r -u 3 make state name; do
+		id=$($make)
+		wait_until 10 is_in_state "$id" "$state"
+		wait_until 10 parts_are 1
+		ctl backup backup
+		ctl queue remove alone "$id"
+		wait_until 10 parts_are 0
+		expect_status 1 ctl --json queue restore backup alone >counts 2>"$work/said"
+		jq -e '. == {waiting: 0, delayed: 0, dead: 0, earlier: 0, key_taken: 0, lost: 1}' counts
+		grep -x "coordctl: alone: Redis has dropped $name $id" "$work/said"
+		ctl queue delete alone
+	done 3<<-'TABLE'
+		waiting_job  waiting  job
+		retried_job  delayed  job
+		delayed_job  delayed  delayed job
+		dead_letter  dead     dead letter
+	TABLE
+}
+
+large_value() { large value | ctl put alone; }
+
+# The rest of each backup is small, and is written.
+each_value_or_job_in_redis_alone_fails_a_restore_to_files() {
+	local make state note id
+	while read -r -u 3 make state note; do
+		in_new_dir
+		rm -rf "$(mnt 1)"/{cache,queues}/*
+		ctl put small value
+		ctl queue push small job
+		ctl backup complete
+		ctl restore complete --to whole
+		id=$($make)
+		[ "$state" = - ] || wait_until 10 is_in_state "$id" "$state"
+		ctl backup backup
+		expect_status 125 ctl restore backup --to out 2>"$work/said"
+		expect_equal "coordctl: $note is in Redis" "$(grep 'in Redis$' "$work/said")" "the list for a $make"
+		grep 'lacks the bytes that are in Redis' "$work/said"
+		expect_equal "value job" "$(paste -d ' ' out/{cache,queues}/small)" "the rest"
+	done 3<<-'TABLE'
+		large_value       -        cache/alone: the value
+		waiting_job       waiting  queues/alone: 1 job
+		job_of_two_lines  waiting  queues/alone: 1 job
+		retried_job       delayed  queues/alone: 1 job
+		delayed_job       delayed  queues/alone@delayed: 1 job
+		dead_letter       dead     queues/alone@dead: 1 job
+	TABLE
+}
+
+# The first two cases count all that Redis has.
+run_cases \
+	each_job_that_redis_has_dropped_alone_fails_a_queue_restore \
+	a_restore_takes_the_bytes_from_redis_and_names_the_dropped_jobs \
+	what_is_in_redis_is_listed_and_the_rest_is_written \
+	each_value_or_job_in_redis_alone_fails_a_restore_to_files

@@ -194,6 +194,41 @@ a_full_disk_leaves_no_half_value() {
 	expect_no_output "files" find out -type f
 }
 
+dead_letter() {
+	ctl queue push alone job
+	expect_status 1 ctl queue run -1 --dead 1 alone -- false
+	wait_until 10 test -s "$tree/queues/alone@dead"
+}
+
+# The disk has no room for a single byte, so a short file fails only when it is closed. Each backup has one file with bytes.
+each_file_that_cannot_be_written_alone_fails_the_restore() {
+	local file make
+	[ "$(id -u)" = 0 ] || skip "needs root"
+	mkdir "$work/full"
+	mount -t tmpfs -o size=4k tmpfs "$work/full"
+	trap 'umount -l "$work/full"' EXIT
+	expect_failure cp /dev/zero "$work/full/ballast"
+	while read -r -u 3 file make; do
+		begin
+		eval "$make"
+		back_up
+		refused "is incomplete" backup --to "$work/full/out"
+		expect_equal "coordctl: $file: No space left on device" "$(grep 'No space' "$work/said")" "the list after: $make"
+		absent "$work/full/out/$file"
+		expect_no_output "files of single jobs" find "$work/full/out" -path '*@whole/*'
+		rm -r "$work/full/out"
+	done 3<<-'TABLE'
+		cache/alone           ctl put alone short
+		cache/alone           seq 50000 | ctl put alone
+		cache/alone           ln -s "$(printf %01000d 0)" "$tree/cache/alone"
+		queues/alone          ctl queue push alone short
+		queues/alone          seq 5000 | ctl queue push alone
+		queues/alone          seq 2 | ctl queue push --whole alone
+		queues/alone@delayed  ctl queue push --delay 1d alone job
+		queues/alone@dead     dead_letter
+	TABLE
+}
+
 run_cases \
 	values_come_back_with_modes_owners_and_links \
 	an_ephemeral_value_is_left_out \
@@ -203,4 +238,5 @@ run_cases \
 	a_damaged_backup_leaves_nothing \
 	the_directory_must_be_empty_and_becomes_private \
 	another_user_gets_the_files_without_their_owners \
-	a_full_disk_leaves_no_half_value
+	a_full_disk_leaves_no_half_value \
+	each_file_that_cannot_be_written_alone_fails_the_restore
