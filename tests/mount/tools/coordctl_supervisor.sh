@@ -198,8 +198,71 @@ a_node_that_hangs_leaves_no_process() {
 	expect_status 125 wait "$runner"
 }
 
+start_daily() { # ARGUMENT...: sets $runner
+	coordctl lock run --once-per day daily "$@" &
+	runner=$!
+}
+
+# A command that gets SIGTERM exits with 0, so its own status is no second cause of a failure.
+end_daily_by() { # CAUSE
+	local -a job=(-- sh -c 'trap "exit 0" TERM; echo $$ >pid; while :; do sleep 0.05; done')
+
+	case $1 in
+	success) start_daily true ;;
+	failure) start_daily -- sh -c 'exit 3' ;;
+	signal) start_daily -- sh -c 'kill -KILL $$' ;;
+	missing) start_daily ./none ;;
+	unfit) start_daily / ;;
+	max_time) start_daily --max-time 0.3 "${job[@]}" ;;
+	stop) start_daily "${job[@]}" && has_begun && kill "$runner" ;;
+	break) start_daily "${job[@]}" && has_begun && ctl lock break daily ;;
+	kill) start_daily "${job[@]}" && has_begun && kill -KILL "$runner" ;;
+	keeper) start_daily "${job[@]}" && has_begun && kill -KILL "$(keeper)" ;;
+	unrecorded) start_daily -- sh -c 'coordctl get once-per-day/daily >record' ;; # as a dead machine leaves it
+	esac
+}
+
+# next_daily_gives STATUS OPTION...: with the saved record. The command exits with 7 if it runs.
+next_daily_gives() {
+	ctl put once-per-day/daily <record
+	wait_until 10 is_free 1 daily
+	expect_status "$1" ctl lock run --once-per day "${@:2}" daily -- sh -c 'exit 7'
+}
+
+# The columns: the cause, the status of that run, and those of the next one: without an option, with -n, and with --no-retry.
+# Checks L23.
+each_end_of_a_periodic_job_alone_decides_about_the_next_run() {
+	local cause status plain nonblock no_retry
+	local -x TZ
+	TZ=$(noon_zone)
+	while read -r -u 3 cause status plain nonblock no_retry; do
+		in_new_dir
+		end_daily_by "$cause"
+		expect_status "$status" wait "$runner"
+		wait_until 10 is_free 1 daily
+		[ -e record ] || ctl get once-per-day/daily >record
+		next_daily_gives "$plain"
+		next_daily_gives "$nonblock" -n
+		next_daily_gives "$no_retry" --no-retry
+		ctl rm once-per-day/daily
+	done 3<<-'TABLE'
+		success     0    0  0  0
+		failure     3    7  1  1
+		signal      137  7  1  1
+		max_time    124  7  1  1
+		missing     127  7  7  7
+		unfit       126  7  7  7
+		stop        0    7  7  1
+		break       125  7  7  1
+		kill        137  7  7  1
+		keeper      125  7  7  1
+		unrecorded  0    7  7  1
+	TABLE
+}
+
 cluster_up 3 --ttl 8s
 run_cases \
+	each_end_of_a_periodic_job_alone_decides_about_the_next_run \
 	a_stop_holds_the_lock_until_all_are_gone \
 	a_signal_for_all_is_not_repeated \
 	a_signal_for_coordctl_and_its_keeper_is_passed_on \

@@ -404,8 +404,83 @@ a_job_that_is_no_argument_dies_and_the_worker_goes_on() {
 	wait_until 10 sh -c 'coordctl --json queue dead unfit | jq -es "[.[].messages[].reason | select(contains(\"NUL byte\"))] | length == 3"'
 }
 
+# --- each cause alone ----------------------------------------------------------------------------------------------
+
+# start_job ARGUMENT...: pushes the job $id to the new queue $name, and starts a worker for it, $runner.
+start_job() {
+	in_new_dir
+	name=${PWD##*/}
+	ctl queue set --timeout "${queue_timeout:-0}" "$name"
+	id=$(push_id "$name" job)
+	coordctl queue run -1 --dead 9 --later 75 "$name" "$@" &
+	runner=$!
+}
+
+fate_is() { [ "$(ctl --json queue show "$name" "$id" | jq -r '"\(.state) \(.deliveries // 0)"')" = "$1 $2" ]; } # STATE FAILURES
+
+# Checks J24.
+each_exit_of_a_command_alone_decides_about_its_job() {
+	local status state failures code
+	while read -r -u 3 status state failures code; do
+		start_job --delay 1h -- sh -c "$code"
+		expect_status "$status" wait "$runner"
+		wait_until 10 fate_is "$state" "$failures"
+	done 3<<-'TABLE'
+		0    gone     0  exit 0
+		3    delayed  1  exit 3
+		9    dead     1  exit 9
+		75   delayed  0  exit 75
+		124  delayed  1  exit 124
+		125  delayed  1  exit 125
+		137  delayed  1  kill -KILL $$
+		143  delayed  1  kill -TERM $$
+	TABLE
+}
+
+# end_job_by CAUSE STATUS: the command answers SIGTERM with this status.
+end_job_by() {
+	local -a job=(-- sh -c "trap 'exit $2' TERM; echo \$\$ >pid; while :; do sleep 0.05; done")
+
+	case $1 in
+	max_time) start_job --max-time 0.3 "${job[@]}" ;;
+	timeout) queue_timeout=$((3 * SLOW)) start_job "${job[@]}" ;;
+	grace) start_job --grace 0.1 "${job[@]}" && has_begun && kill "$runner" ;;
+	stop) start_job "${job[@]}" && has_begun && kill "$runner" ;;
+	kill) start_job "${job[@]}" && has_begun && kill -KILL "$runner" ;;
+	keeper) start_job "${job[@]}" && has_begun && kill -KILL "$(pgrep -P "$runner" -x coordfs-keeper)" ;;
+	removal) start_job "${job[@]}" && has_begun && ctl queue remove "$name" "$id" ;;
+	esac
+}
+
+# A command that dies of the signal would be a second cause of the failure, so these commands exit by themselves.
+# Checks J7, J23.
+each_cause_that_ends_a_command_alone_decides_about_its_job() {
+	local cause answer status state failures
+	while read -r -u 3 cause answer status state failures; do
+		end_job_by "$cause" "$answer"
+		expect_status "$status" wait "$runner"
+		wait_until 10 fate_is "$state" "$failures"
+	done 3<<-'TABLE'
+		stop      0   0    gone     0
+		stop      3   3    waiting  0
+		stop      9   9    waiting  0
+		stop      75  75   waiting  0
+		grace     0   0    gone     0
+		grace     3   3    waiting  0
+		max_time  0   124  waiting  1
+		max_time  9   124  waiting  1
+		max_time  75  124  waiting  1
+		timeout   0   124  waiting  1
+		kill      0   137  waiting  1
+		keeper    0   125  waiting  1
+		removal   0   125  gone     0
+	TABLE
+}
+
 cluster_up 2 --ttl 20s
 run_cases \
+	each_exit_of_a_command_alone_decides_about_its_job \
+	each_cause_that_ends_a_command_alone_decides_about_its_job \
 	a_command_that_cannot_start_ends_the_worker \
 	pauses_grow_with_the_failures \
 	a_message_that_cannot_be_printed_goes_back \
