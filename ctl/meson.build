@@ -15,6 +15,7 @@ ctl_sources = files(
   'cluster/progress.c',
   'cluster/redis_servers.c',
   'cluster/report.c',
+  'cluster/status_rules.c',
   'cluster/token.c',
   'cluster/token_users.c',
   'cron/check.c',

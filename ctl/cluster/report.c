@@ -16,6 +16,7 @@
 #include "ctl/ctl.h"
 #include "ctl/cluster/progress.h"
 #include "ctl/cluster/redis_servers.h"
+#include "ctl/cluster/status_rules.h"
 #include "ctl/cron/title.h"
 #include "ctl/table.h"
 
@@ -103,23 +104,6 @@ static void print_worker(const cJSON *worker)
 		(void)printf(", on %s", host);
 	}
 	(void)puts(".");
-}
-
-/* A standby always waits for its leader's lock, and a job may be long. */
-static bool is_well(const cJSON *report)
-{
-	const cJSON *problem;
-
-	cJSON_ArrayForEach(problem, cJSON_GetObjectItemCaseSensitive(report, "problems"))
-	{
-		const char *kind = ctl_text(problem, "kind");
-
-		if (strcmp(kind, "lock") != 0 && strcmp(kind, "client") != 0 &&
-			strcmp(kind, "job") != 0) {
-			return false;
-		}
-	}
-	return true;
 }
 
 /* Print the names that `coordctl explain` takes, each once. */
@@ -222,7 +206,7 @@ static void print_problems(const cJSON *report, bool has_two_voters)
 	const cJSON *problems = cJSON_GetObjectItemCaseSensitive(report, "problems");
 	const double more = ctl_number(report, "total") - cJSON_GetArraySize(problems);
 	const cJSON *problem;
-	bool well = is_well(report);
+	bool well = status_has_no_fault(report);
 
 	cJSON_ArrayForEach(problem, problems)
 	{
@@ -368,9 +352,7 @@ int ctl_status(const struct ctl *ctl)
 		print_status(a);
 	}
 	client_warn_if_behind(a[RAFT].json);
-	well = ctl_number(a[RAFT].json, "leader") != 0 && ctl_number(a[RAFT].json, "lease_ms") != 0;
-	well = well && !ctl_is(a[PROBLEMS].json, "blocked"); /* releases up to 0.5.0 lack it */
-	well = well && (!ctl->checks || is_well(a[PROBLEMS].json));
+	well = status_succeeds(a[RAFT].json, a[PROBLEMS].json, ctl->checks);
 	for (size_t i = 0; i < REPORTS; i++) {
 		answer_fini(&a[i]);
 	}

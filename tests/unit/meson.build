@@ -158,6 +158,7 @@ unit_tests = [
   ['input/quantity', 'core'],
   ['input/redact', 'ctl'],
   ['input/ending', 'ctl'],
+  ['input/exit_status', 'ctl'],
   ['input/rights', 'core'],
   ['input/stderr', 'ctl'],
   ['input/time', 'core'],

@@ -120,6 +120,68 @@ a_listing_that_is_cut_says_so() {
 	expect_failure grep 'are listed' "$work/said"
 }
 
+# Scripts tell the answer "no", which is 1, from a failure, which is 125.
+each_cause_of_the_answer_no_alone_gives_1() {
+	local dead waiting command
+	ctl queue set --max-deliveries 1 empty
+	dead=$(push_id --unique key keyed first)
+	expect_status 1 ctl queue run -1 --dead 1 keyed -- false
+	wait_until 10 ctl queue dead keyed
+	waiting=$(push_id --unique key keyed second)
+	ctl queue push --delay 1d postponed job
+	ctl queue push paused job
+	ctl queue pause paused
+	ctl lock acquire --lease holder --ttl 1h held
+	ctl lock acquire --lease other --ttl 1h another
+	while read -r -u 3 -a command; do
+		expect_status 1 ctl "${command[@]}"
+		expect_status 125 coordctl --socket "$work/no-node" "${command[@]}"
+	done 3<<-TABLE
+		clients nobody
+		lock run -n held true
+		lock run -n --shared held true
+		lock run -n --once-per day held true
+		lock acquire -n --ttl 1h held
+		lock renew --lease ended
+		lock renew --lease ended held
+		lock renew --lease other held
+		lock release --lease ended
+		lock release --lease ended held
+		lock release --lease other held
+		lock break free
+		lock read free
+		cron log missing
+		cron run missing
+		cron pause missing
+		cron resume missing
+		cron forget missing
+		queue pop -n empty
+		queue pop -n postponed
+		queue pop -n paused
+		queue run -1 -n empty true
+		queue run -1 -n postponed true
+		queue run -1 -n paused true
+		queue peek empty
+		queue dead empty
+		queue delayed empty
+		queue show empty $waiting
+		queue remove empty $waiting
+		queue skip empty
+		queue requeue empty
+		queue requeue keyed
+		queue requeue keyed $dead
+		queue requeue keyed $waiting
+		queue delete missing
+		get missing
+		rm missing
+		ls missing
+		ls --prefix missing
+		history missing
+	TABLE
+	ctl lock release --lease holder held
+	ctl lock release --lease other another
+}
+
 cluster_up 1
 run_cases \
 	help_and_version_need_no_dashes \
@@ -132,4 +194,5 @@ run_cases \
 	a_push_that_a_dead_node_has_got_goes_to_no_other \
 	a_push_that_is_sent_again_says_so \
 	a_requeue_says_how_far_it_came \
-	a_listing_that_is_cut_says_so
+	a_listing_that_is_cut_says_so \
+	each_cause_of_the_answer_no_alone_gives_1
