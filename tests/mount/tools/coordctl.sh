@@ -472,6 +472,29 @@ exit_codes_decide_about_messages() {
 	expect_status 0 ctl 1 queue run -n jobs false
 }
 
+# The node refuses only the request that ends the delivery. The workers run at once, because each tries for some seconds.
+each_unconfirmed_end_of_a_job_alone_fails_the_worker() {
+	local name request answer status options
+	local -A workers=()
+	while read -r -u 3 name request answer status options; do
+		mkdir "$work/$name"
+		ctl 1 queue push "$name" job
+		# shellcheck disable=SC2086 # several words, or none
+		work=$work/$name expect_status "$status" busy "^/queue/$request " 1000000 queue run -1 $options "$name" -- sh -c "exit $answer" &
+		workers[$name]=$!
+	done 3<<-'TABLE'
+		unacknowledged  ack   0   125
+		unburied        bury  9   125  --dead 9
+		not-put-off     nack  75  125  --later 75
+		undelayed       nack  3   125  --delay 1h
+		unreturned      nack  3   3
+	TABLE
+	for name in "${!workers[@]}"; do
+		wait "${workers[$name]}"
+		expect_equal "1 message" "$(ctl 1 queue purge "$name")" "the jobs that $name still has"
+	done
+}
+
 who_is_killed_gives_its_message_back() {
 	local worker
 	ctl 1 queue push work again
@@ -741,6 +764,7 @@ run_cases \
 	a_call_at_the_socket_loads_no_library_for_the_network \
 	a_copy_without_coordd_says_what_it_needs \
 	exit_codes_decide_about_messages \
+	each_unconfirmed_end_of_a_job_alone_fails_the_worker \
 	who_is_killed_gives_its_message_back \
 	who_has_slept_too_long_has_lost_its_message \
 	messages_are_what_came_in \

@@ -260,8 +260,28 @@ each_end_of_a_periodic_job_alone_decides_about_the_next_run() {
 	TABLE
 }
 
+# A directory takes the place of the record, before the command or during it. A failure needs no record to be repeated.
+each_unusable_record_alone_fails_a_periodic_job() {
+	local when answer status ran record
+	record=$(value 1 once-per-day/spoilt)
+	while read -r -u 3 when answer status ran; do
+		in_new_dir
+		echo no >ran
+		[ "$when" = during ] || mkdir -p "$record"
+		expect_status "$status" ctl lock run --once-per day spoilt -- \
+			sh -c 'echo yes >ran; rm "$0"; mkdir "$0"; exit "$1"' "$record" "$answer"
+		expect_equal "$ran" "$(cat ran)" "whether the command has run"
+		rmdir "$record"
+	done 3<<-'TABLE'
+		before  0  125  no
+		during  0  125  yes
+		during  3  3    yes
+	TABLE
+}
+
 cluster_up 3 --ttl 8s
 run_cases \
+	each_unusable_record_alone_fails_a_periodic_job \
 	each_end_of_a_periodic_job_alone_decides_about_the_next_run \
 	a_stop_holds_the_lock_until_all_are_gone \
 	a_signal_for_all_is_not_repeated \

@@ -136,7 +136,9 @@ a_damaged_backup_leaves_nothing() {
 	local size at file
 	begin
 	seq 50000 >"$tree/cache/value"
+	ctl queue push jobs job
 	back_up
+	ctl queue delete jobs
 	size=$(stat -c %s backup)
 	for at in 0 20 $((size / 2)) $((size - 4)); do
 		head -c "$at" backup >"bad-cut-$at"
@@ -147,6 +149,10 @@ a_damaged_backup_leaves_nothing() {
 	for file in bad-* missing; do
 		refused "$file" "$file" --to out
 		absent out
+		refused "$file" "$file" --dir out --listen "127.0.0.1:$((port + 8))"
+		absent out
+		expect_status 125 ctl queue restore "$file" jobs
+		absent "$tree/queues/jobs"
 	done
 }
 

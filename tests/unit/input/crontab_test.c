@@ -5,9 +5,13 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdlib.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
+#include "common/files.h"
+#include "common/format.h"
 #include "ctl/cron/crontab.h"
 #include "include/coordfs/util.h"
 
@@ -145,6 +149,7 @@ static void a_wrong_line_is_named(void **state)
 		{"CRON_TZ=Europe/Berlim", "line 1: this machine has no time zone"},
 		{"CRON_TZ=../../../etc/localtime", "line 1: this machine has no time zone"},
 		{"# grace: 1h30", "line 1: 'grace' lacks a unit"},
+		{"\"\"=b", "line 1: the name of the variable is missing"},
 		{"CRONTAB_NAME=a.b", "line 1: CRONTAB_NAME is not valid"},
 		{"@daily x\nCRONTAB_NAME=a", "line 2: CRONTAB_NAME is for the whole file"},
 		{"# name: a/b", "line 1: the name is not valid"},
@@ -162,6 +167,31 @@ static void a_wrong_line_is_named(void **state)
 	}
 }
 
+/* Each file is a comment that is cut to this size, or filled up with NUL bytes. */
+static void each_fault_of_the_whole_file_is_named(void **state)
+{
+	static const struct {
+		off_t bytes;
+		const char *error;
+	} wrong[] = {
+		{0, "it is empty"},
+		{2, "it has NUL bytes"},
+		{CRONTAB_BYTES_MAX, "it has NUL bytes"},
+		{CRONTAB_BYTES_MAX + 1, "it is larger than"},
+	};
+
+	for (size_t i = 0; i < ARRAY_SIZE(wrong); i++) {
+		CLEANUP(closep) const int fd = memfd_create("crontab", MFD_CLOEXEC);
+		CLEANUP(crontab_fini) struct crontab tab = {0};
+
+		assert_int_equal(write(fd, "#", 1), 1);
+		assert_int_equal(ftruncate(fd, wrong[i].bytes), 0);
+		assert_false(crontab_read(&tab, FORMAT(32, "/proc/self/fd/%d", fd)));
+		tab.error[strlen(wrong[i].error)] = '\0';
+		assert_string_equal(tab.error, wrong[i].error);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -174,6 +204,7 @@ int main(void)
 		cmocka_unit_test(quotes_around_single_words_stay),
 		cmocka_unit_test(the_system_environment_is_read_as_by_pam),
 		cmocka_unit_test(a_wrong_line_is_named),
+		cmocka_unit_test(each_fault_of_the_whole_file_is_named),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
