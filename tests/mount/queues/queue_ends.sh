@@ -343,7 +343,38 @@ half_a_line_is_dropped_if_the_end_of_its_writer_is_unknown() {
 	is_left alone job
 }
 
-run_cases only_a_reader_that_takes_messages_sees_no_size tail_f_prints_every_message \
+# --- each cause alone ---------------------------------------------------------------------------
+
+export SHORT_PACKET='
+import errno, os, sys
+try:
+    os.read(os.open(sys.argv[1], os.O_RDONLY | os.O_DIRECT), 2)
+except OSError as error:
+    sys.exit(error.errno != errno.EMSGSIZE)
+sys.exit("the message fits")'
+
+# A reader exits with 0 unless its exit is the cause. The first row has no cause, so its job is done.
+# Checks J5.
+each_cause_alone_returns_the_job_of_a_reader() {
+	local name timeout status left code
+	while read -r -u 3 name timeout status left code; do
+		ctl queue set --timeout "$timeout" "$name"
+		ctl queue push "$name" job
+		expect_status "$status" bash -c 'exec <"$0"; '"$code" "$(queue 1 "$name")"
+		wait_until 10 is_left "$name" "${left#-}"
+	done 3<<-'TABLE'
+		by-nothing   0    0    -    read -r _
+		by-exit      0    3    job  read -r _; exit 3
+		by-kill      0    137  job  read -r _; kill -KILL $$
+		by-ancestor  0    3    job  head -n 1; exit 3
+		by-a-part    0    0    job  dd bs=2 count=1
+		by-its-size  0    0    job  exec python3 -c "$SHORT_PACKET" "$0"
+		by-nack      0    0    job  read -r _; setfattr -n user.coordfs.nack -v 0 /dev/stdin
+		by-timeout   0.2  0    job  read -r _; until getfattr -n user.coordfs.inflight "$0" | grep '"0"'; do sleep 0.05; done
+	TABLE
+}
+
+run_cases each_cause_alone_returns_the_job_of_a_reader only_a_reader_that_takes_messages_sees_no_size tail_f_prints_every_message \
 	a_closed_message_is_done_after_five_seconds a_closed_message_is_done_when_its_reader_opens_a_queue_again \
 	a_closed_message_is_not_done_early_for_the_timeout_of_its_queue a_reader_is_watched_across_a_restart \
 	a_descriptor_holds_only_the_message_that_was_read_from_it only_its_own_processes_decide_about_a_job \
