@@ -5,9 +5,8 @@
  * so a list fills a queue up to its limit. With --wait, a full queue gets as many as it has room
  * for, until it has them all. Only messages that were refused are sent again.
  *
- * At a URL, a request whose answer is lost is repeated too, if all members know Idempotency-Key.
- * The key has the number of the request's first message, so of all tries from there on only one
- * counts.
+ * At a URL, each request has an Idempotency-Key, and is also repeated if its answer is lost. The
+ * key has the number of the request's first message, so of all tries from there on only one counts.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -108,15 +107,6 @@ static void note_pushed(struct pusher *p, const struct answer *a, size_t n)
 		(void)fflush(stdout); /* the ids, for a program that watches */
 		batch_add(p->awaited, (struct id_range){first, first + n - 1});
 	}
-}
-
-static bool cluster_knows_keys(struct client *c)
-{
-	CLEANUP(answer_fini) struct answer a = {0};
-
-	a = CALL(
-		c, "/version", .deadline_ms = call_in(REPORT_MAX_MS)); /* the push reports errors */
-	return ctl_is(a.json, "idempotency_keys");
 }
 
 static struct answer send_batch(struct pusher *p, size_t from, size_t n)
@@ -425,7 +415,7 @@ int ctl_queue_push(const struct ctl *ctl)
 
 	check_options(ctl);
 	when_check_queue(ctl, p.client);
-	if (client_is_url(ctl->socket) && cluster_knows_keys(p.client)) {
+	if (client_is_url(ctl->socket)) {
 		message_draw_id(p.key);
 	}
 	if (ctl->at != NULL) {

@@ -75,28 +75,28 @@ a_push_without_an_answer_says_so() {
 }
 
 # libcurl sends a request again if a kept connection breaks, and reports only that the second connection was refused.
-a_push_that_a_dead_node_has_got_goes_to_no_other() {
+a_push_that_a_dead_node_has_got_stays_in_doubt_if_another_refuses_it() {
 	in_new_dir
+	coordctl --url "$(url 1)" queue push full job
+	ctl queue set --max-depth 1 full
 	python3 "$SOURCE/tests/mount/tools/dying_node.py" url &
 	wait_until 10 test -s url
 	seq 8193 >lines # one more than a request takes
-	expect_status 125 coordctl --url "$(cat url),$(url 1)" queue push twice <lines 2>said
-	grep 'may have been pushed' said
-	expect_status 1 ctl queue peek twice
+	expect_status 125 coordctl --url "$(cat url),$(url 1)" queue push full <lines 2>said
+	grep 'pushed before this: 8192; the next 1 may have been pushed too' said
+	grep 'is full' said
 }
 
-a_push_that_is_sent_again_says_so() {
-	local way
+a_push_that_is_sent_again_without_a_key_says_so() {
 	in_new_dir
 	python3 "$SOURCE/tests/mount/tools/dying_node.py" url --comes-back &
 	python3 "$SOURCE/tests/mount/tools/dying_node.py" socket ./node.sock --comes-back &
 	seq 8194 >lines
-	for way in url socket; do
-		wait_until 10 test -s $way
-		coordctl "--$way" "$(cat $way)" queue push again <lines 2>said
-		grep 'messages 8193 to 8194 of this push may have been pushed twice' said
-	done
-	coordctl --url "$(url 1)" queue push once <lines 2>said
+	wait_until 10 test -s socket -a -s url
+	coordctl --socket "$(cat socket)" queue push again <lines 2>said
+	grep 'messages 8193 to 8194 of this push may have been pushed twice' said
+	coordctl --url "$(cat url)" queue push again <lines 2>said
+	coordctl --url "$(url 1)" queue push once <lines 2>>said
 	coordctl queue push once <lines 2>>said
 	expect_no_output "the warnings" cat said
 }
@@ -191,8 +191,8 @@ run_cases \
 	reports_wait_for_a_node_that_is_started_again \
 	a_worker_with_n_outlasts_a_broken_connection \
 	a_push_without_an_answer_says_so \
-	a_push_that_a_dead_node_has_got_goes_to_no_other \
-	a_push_that_is_sent_again_says_so \
+	a_push_that_a_dead_node_has_got_stays_in_doubt_if_another_refuses_it \
+	a_push_that_is_sent_again_without_a_key_says_so \
 	a_requeue_says_how_far_it_came \
 	a_listing_that_is_cut_says_so \
 	each_cause_of_the_answer_no_alone_gives_1

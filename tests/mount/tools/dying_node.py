@@ -29,12 +29,6 @@ class Request(http.server.BaseHTTPRequestHandler):
         self.close_connection = True
         self.answer(b"")
 
-    def do_GET(self):
-        self.send_response(200)
-        self.send_header("Connection", "close")
-        self.end_headers()
-        self.wfile.write(b"{}")
-
     def do_POST(self):
         self.rfile.read(int(self.headers["Content-Length"]))
         if not self.answered:

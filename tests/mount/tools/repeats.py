@@ -4,6 +4,7 @@
 usage: repeats.py SOCKET
 
 Runs each command through a proxy for the node at SOCKET, once for each way in which the proxy fails all first tries.
+The proxy never answers /version: no repeat may depend on that report.
 """
 import concurrent.futures
 import contextlib
@@ -53,6 +54,8 @@ class Request(http.server.BaseHTTPRequestHandler):
         self.wfile.write(text)
 
     def forward(self):
+        if self.path == "/version":
+            return
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         fields = json.loads(body or "{}")
         headers = {name: value for name, value in self.headers.items() if name == "Idempotency-Key"}
