@@ -135,6 +135,18 @@ static void on_more(uv_idle_t *handle)
 	server_input(handle->data);
 }
 
+static void report_faults(struct core *c, struct snap_faults faults)
+{
+	if (faults.write_errno != 0) {
+		core_problem_occurred(c, PROBLEM_WRITE_FAILED,
+			FORMAT(128, "backlog/: %s; pushes fail", strerror(faults.write_errno)));
+	}
+	if (faults.damaged_from != 0) {
+		core_problem_occurred(c, PROBLEM_SNAPSHOT_REFUSED,
+			FORMAT(128, "node %" PRIu64 " has sent it", faults.damaged_from));
+	}
+}
+
 static void flush_node(struct server *s)
 {
 	const struct raft *raft = node_raft(s->node);
@@ -144,6 +156,10 @@ static void flush_node(struct server *s)
 	uint64_t now;
 
 	node_flush(s->node);
+	/* In the turn of a refused write: the problem `quota` may end with the next turn. */
+	if (s->snapshots != NULL) {
+		report_faults(node_core(s->node), snapshots_take_faults(s->snapshots));
+	}
 	if (took != NULL) {
 		now = uv_hrtime();
 		if (raft_applied(raft) != applied) {
@@ -215,18 +231,6 @@ static void on_before_poll(uv_prepare_t *handle)
 static void on_space(void *ctx, uint64_t free_bytes, uint64_t bytes)
 {
 	node_disk_space(((struct server *)ctx)->node, free_bytes, bytes);
-}
-
-static void report_faults(struct core *c, struct snap_faults faults)
-{
-	if (faults.write_errno != 0) {
-		core_problem_occurred(c, PROBLEM_WRITE_FAILED,
-			FORMAT(128, "backlog/: %s; pushes fail", strerror(faults.write_errno)));
-	}
-	if (faults.damaged_from != 0) {
-		core_problem_occurred(c, PROBLEM_SNAPSHOT_REFUSED,
-			FORMAT(128, "node %" PRIu64 " has sent it", faults.damaged_from));
-	}
 }
 
 static uint64_t find_trial(const struct server *s, enum secret_trial trial)
@@ -313,9 +317,6 @@ static void check_machine(struct server *s)
 	node_memory(s->node, s->heap.used_bytes, s->heap.resident_bytes);
 	if (s->redis != NULL) {
 		report_store(c, s->redis);
-	}
-	if (s->snapshots != NULL) {
-		report_faults(c, snapshots_take_faults(s->snapshots));
 	}
 	report_secret(s);
 	report_settings(s);

@@ -119,19 +119,18 @@ the_queue_comes_back_in_order_and_the_files_go() {
 	done
 }
 
-# fills DIR: pushes until that is refused, and then consumes all that was accepted. A snapshot frees the log, so a disk can have room
-# again just after a refusal. If the status has no problem then, the queue must take more.
+has_problem() { jq -e --arg name "$2" 'any(.problems[]; .problem == $name)' "$1.mnt/status/problems"; } # DIR PROBLEM
+
+# fills DIR: pushes further lines until that is refused, and sets $count to the depth of the queue.
 fills() {
-	local jobs=$1.mnt/queues/jobs before
-	count=0
-	while true; do
-		before=$count
-		expect_failure push_lines "$jobs" $((count + 1)) 10000000 2>"$work/said"
-		grep "No space left on device" "$work/said"
-		count=$(jq '.queues[0].depth' "$1.mnt/status/queues")
-		! jq -e 'any(.problems[]; .kind == "store")' "$1.mnt/status/problems" || break
-		[ "$count" -gt "$before" ] || fail "pushes are refused, and the status has no problem of the store"
-	done
+	expect_failure push_lines "$1.mnt/queues/jobs" $((count + 1)) 10000000 2>"$work/said"
+	grep "No space left on device" "$work/said"
+	count=$(jq '.queues[0].depth' "$1.mnt/status/queues")
+}
+
+# empties DIR: consumes all that was accepted.
+empties() {
+	local jobs=$1.mnt/queues/jobs
 	[ -n "$(ls "$1/backlog")" ]
 	has_backlog <(cat "$jobs@batch@drain") "$count"
 	wait_until 20 push_lines "$jobs" 1 1
@@ -139,7 +138,10 @@ fills() {
 
 store_quota_counts_messages_on_disk() {
 	LOG=256K alone "$work/limited" --id 1 --peers "1=127.0.0.1:$((port + 8))" --store-quota 2700000
+	count=0
 	fills "$work/limited"
+	has_problem "$work/limited" quota
+	empties "$work/limited"
 	[ "$count" -ge 20000 ]
 	[ $((count * (99 + 32))) -le 2700000 ]
 	end_alone
@@ -150,7 +152,14 @@ a_full_disk_refuses_pushes_and_loses_nothing() {
 	mkdir "$work/disk"
 	mount -t tmpfs -o size=150m tmpfs "$work/disk"
 	LOG=256K alone "$work/disk/node" --id 1 --peers "1=127.0.0.1:$((port + 8))" --store-quota 0
+	count=0
 	fills "$work/disk/node"
+	has_problem "$work/disk/node" write_failed
+	# A snapshot may have freed room for more chunks since then. This file takes more than the node can free.
+	head -c 24M /dev/zero >"$work/disk/other"
+	fills "$work/disk/node"
+	has_problem "$work/disk/node" quota
+	empties "$work/disk/node"
 	grep backlog.write "$work/disk/node.log"
 	end_alone
 	umount -l "$work/disk"
@@ -165,6 +174,7 @@ a_backlog_that_cannot_be_written_is_a_problem() {
 		skip "cannot make a directory immutable"
 	fi
 	expect_failure push_lines "$dir.mnt/queues/jobs" 1 1000000
+	has_problem "$dir" write_failed
 	appears "$dir" write_failed 'disk: on node 1, .*backlog/: Operation not permitted'
 	chattr -i "$dir/backlog"
 	goes "$dir" write_failed
