@@ -1,6 +1,7 @@
 /*
  * api.c - passes each request to the handler that common/routes.def names for its path.
  */
+#include "include/coordfs/clock.h"
 #include "include/coordfs/token_use.h"
 #include "api/debug.h"
 #include "api/internal.h"
@@ -42,6 +43,7 @@ static void on_request(void *ctx, struct http_request *r)
 	struct api *a = ctx;
 	const struct route *route = api_route(r);
 
+	a->request_ms = clock_boot_ms(); /* first: see supervisor_renewed() */
 	a->o.begin(a->o.ctx);
 	if (http_charged(r) == &a->checks.share || api_token_is_in_doubt(a, r)) {
 		api_await_check(a, r);

@@ -100,6 +100,7 @@ struct api {
 	struct api_supervisor *supervisors; /* owned, by their lock or message */
 	struct api_supervisor *supervisors_by_pid;
 	struct api_metric metrics[ROUTES_MAX]; /* indexed like the routes */
+	uint64_t request_ms;  /* clock_boot_ms() just before the latest request was handled */
 	uint64_t promised_ms; /* clock_boot_ms() at which the last `lease` of a lock ends */
 	uint64_t stop_ms;     /* uv_now() at which the node stops, after api_give_notice(); 0: no */
 	struct due stop;      /* looks whether clients still need that time */

@@ -103,11 +103,13 @@ void supervisor_renewed(struct api *a, const struct http_request *r, uint64_t ho
 	uint64_t lease_ms, uint64_t limit_ms)
 {
 	struct api_supervisor *before = TABLE_FIND(a->supervisors, hold);
-	const uint64_t now_ms = clock_boot_ms();
-	struct saved_supervisor is = {.seen_ms = now_ms,
-		.kill_ms = now_ms + less_margin(lease_ms),
-		.late_ms = now_ms + lease_ms * LATE_32NDS / 32,
-		.limit_ms = limit_ms != UINT64_MAX ? now_ms + less_margin(limit_ms) : UINT64_MAX,
+	/* The timers that end the hold count from the start of the request too. Counted from
+	 * now, the kill would come after the end of the hold if coordd has stalled meanwhile. */
+	const uint64_t from_ms = a->request_ms;
+	struct saved_supervisor is = {.seen_ms = from_ms,
+		.kill_ms = from_ms + less_margin(lease_ms),
+		.late_ms = from_ms + lease_ms * LATE_32NDS / 32,
+		.limit_ms = limit_ms != UINT64_MAX ? from_ms + less_margin(limit_ms) : UINT64_MAX,
 		.longest_ms = lease_ms};
 	struct http_peer peer;
 

@@ -28,16 +28,28 @@ begin() {
 	has_begun
 }
 
-is_stopped() { [[ $(ps -o stat= -p "$1") == T* ]]; } # PID
+is_stopped() { grep -q '^State:.T' "/proc/$1/status"; } # PID
 
-# coordctl goes first, or it would wake its keeper. A failed case leaves nothing stopped.
+stands_still() { is_gone "$1" || is_stopped "$1"; } # PID
+
+# A parent has stopped before its children are listed. Otherwise coordctl would wake its keeper, and a shell would never stop
+# if its child were stopped between vfork and exec.
+pause_tree() { # PID
+	local child
+
+	paused+=("$1")
+	kill -STOP "$1" 2>/dev/null || true # a short-lived one may have ended
+	wait_until 10 stands_still "$1"
+	for child in $(pgrep -P "$1"); do
+		pause_tree "$child"
+	done
+}
+
+# A failed case leaves nothing stopped.
 pause() {
-	kill -STOP "$runner"
-	wait_until 10 is_stopped "$runner"
-	mapfile -t paused < <(below "$runner")
+	paused=()
 	trap 'touch go; wake; case_cleanup' EXIT
-	kill -STOP "${paused[@]}" 2>/dev/null || true # a short-lived one may have ended
-	wait_until 10 is_stopped "$(cat pid)"
+	pause_tree "$runner"
 }
 
 wake() { kill -CONT "${paused[@]}" 2>/dev/null || true; } # some are reaped at once
@@ -121,7 +133,6 @@ a_process_that_the_caller_may_not_kill_stays() {
 a_capability_counts_only_in_its_user_namespace() {
 	[ "$(id -u)" = 0 ] || skip "needs root"
 	unshare -U -r true || skip "no user namespaces"
-	ln -s "$(command -v curl)" "$work/coordfs-keeper"
 	ctl queue push --delay 1h empty job
 	begin sh -c '
 		setpriv --reuid 65534 sleep 1000 &
@@ -138,6 +149,22 @@ a_capability_counts_only_in_its_user_namespace() {
 	wait_until 40 "${IS_DEAD[@]}"
 	next_holder nested true
 	expect_equal S "$(ps -o state= -p "$(cat other)")" "the state of the other user's process"
+}
+
+# curl plays the keeper here too. coordd takes longer to parse its renewal than the margin of this ttl, which is 3 ms.
+# Checks L9.
+a_slow_last_renewal_spares_no_command() {
+	local -a ask=(-s --unix-socket "$COORDFS_SOCKET")
+	ctl queue push --delay 1h later job
+	jq -c -n '{client_id: "slow", ttl: 0.2, padding: ("\n" * 1000000)}' >"$work/renewal"
+	begin sh -c 'sleep 1000 & kill -STOP $!; echo $! >pid; exec "$@" >answers' - "$work/coordfs-keeper" \
+		"${ask[@]}" -N http://localhost/lock/acquire -d '{"lock_id":"slow","client_id":"slow","notice":true,"ttl":3600}' --next \
+		"${ask[@]}" -N http://localhost/lock/renew -d "@$work/renewal" --next \
+		"${ask[@]}" http://localhost/queue/pop -d '{"queue_name":"later","timeout":1000}'
+	trap 'kill -KILL "$(cat pid)" 2>/dev/null || true; case_cleanup' EXIT
+	wait_until 20 grep -q -e locks -e error answers
+	grep locks answers
+	next_holder slow "${IS_DEAD[@]}"
 }
 
 # Checks L10, L20.
@@ -176,6 +203,7 @@ so_it_does_before_the_timeout_of_its_queue() {
 	expect_status 124 wait "$runner"
 }
 
+ln -s "$(command -v curl)" "$work/coordfs-keeper"
 cluster_up 3 --ttl $((LEASE + 2))s
 run_cases \
 	a_paused_command_ends_before_its_lock \
@@ -185,6 +213,7 @@ run_cases \
 	other_children_of_coordctl_stay \
 	a_process_that_the_caller_may_not_kill_stays \
 	a_capability_counts_only_in_its_user_namespace \
+	a_slow_last_renewal_spares_no_command \
 	a_version_stops_the_late_write_of_an_unseen_holder \
 	a_paused_job_ends_before_it_comes_again \
 	so_it_does_before_the_timeout_of_its_queue
