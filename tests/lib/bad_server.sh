@@ -146,8 +146,8 @@ mend_server() {
 		join_again 1
 		apart replace 1 && apart del 1
 		restart_first tokens
+		rm "$work/broken"
 	fi
-	: >"$work/broken"
 }
 
 # --- the table --------------------------------------------------------------------------------------------------------
@@ -210,7 +210,8 @@ commands_outlast() {
 
 	trap 'set +x; case_cleanup' EXIT # so many processes would bury the failure in the trace
 	in_new_dir
-	mend_server
+	mend_server # after a case that has failed
+	: >"$work/broken"
 	step "before_$1"
 	start_proxies
 	if [ "$2" = far ]; then
@@ -239,6 +240,7 @@ commands_outlast() {
 	done
 	drop gate
 	expect_good_ends "${names[@]}"
+	mend_server
 }
 
 the_mended_nodes_stop_cleanly() {

@@ -183,7 +183,7 @@ is_paused() { ! grep -q '^State:.[^TZ]' "/proc/$1"/task/*/status; } # PID
 control() {
 	local pid=
 
-	[[ $2 != @(kill|pause) ]] || read -r pid <"$1/node$3/coordd.pid" || true # mount-cluster.sh says what is wrong
+	[[ $2 != @(kill|pause) ]] || { read -r pid <"$1/node${3:-}/coordd.pid"; } 2>/dev/null || true # mount-cluster.sh says what is wrong
 	"$SOURCE/mount-cluster.sh" "$2" --dir "$1" "${@:3}" || return
 	case $2 in
 	kill) wait_until 5 is_gone "$pid" ;;
@@ -530,11 +530,11 @@ was_disturbed() {
 run_case() {
 	local name=$1 rc began took
 	local label=$NAME:${1//_/ }
-	local -a settle=(:)
+	local -a settle=(:) # not after a failure, which may have left anything
 
 	echo "$EPOCHSECONDS mount: $label" >"$running_file"
 	rm -f "$work/notes"
-	[ "$name" = the_cluster_goes_down_and_leaves_nothing ] || ! was_disturbed || settle=(await_cluster settled)
+	[ "$failures" != 0 ] || [ "$name" = the_cluster_goes_down_and_leaves_nothing ] || ! was_disturbed || settle=(await_cluster settled)
 	began=$(now_ms)
 	watchdog_start
 	set +e

@@ -222,6 +222,7 @@ stat_and_listings_show_what_the_node_knew_last() {
 	expect_failure grep added "$work/listed"
 	expect_equal "4 4" "$(within 5000 stat -L -c %s "$here/live/sub/v" "$here/link" | xargs)" "the sizes"
 	expect_equal timeout "$(post_on_3 /cache/list '{"key":"shown"}' | jq -r .error)" "the listing over HTTP"
+	join_again 3
 }
 
 a_working_directory_that_kept_its_name_can_move_later() {
