@@ -56,16 +56,19 @@ own_work_goes_on() {
 	cmp "$(value 1 filler)" "$(value 2 filler)"
 }
 
+# mc would ask node 1 at its socket, which takes no more connections.
+without_asking() { "$SOURCE/mount-cluster.sh" "$1" --dir "$cluster" "$2"; } # VERB NODE
+
 # With node 3 away, a lock needs a new connection between the other two. Node 1 may open that one itself, so a request shows
 # that its port accepts.
 servers_connect() {
 	answers 401 '.error == "unauthorized"' curl -sS -m $((5 * SLOW)) -w '\n%{http_code}' "http://127.0.0.1:$port/members"
-	mc stop 3
-	mc stop 2
-	mc start 2
+	without_asking stop 3
+	without_asking stop 2
+	without_asking start 2
 	wait_until 20 takes_locks 1
 	wait_until 20 takes_locks 2
-	mc start 3
+	without_asking start 3
 }
 
 answers_at_socket() { curl -fsS -m $((5 * SLOW)) --unix-socket "$(socket 1)" http://localhost/raft/status; }

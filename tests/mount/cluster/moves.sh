@@ -194,6 +194,7 @@ all_servers_are_renumbered() {
 
 two_survivors_move_and_the_third_is_replaced() {
 	local i
+	stop c # it would know no address of a server
 	stop 1 2 3
 	wipe "$cluster/node3"
 	start 1 --listen "$(place 2)"
