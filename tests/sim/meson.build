@@ -9,6 +9,7 @@ sim_sources = files(
   'comparisons.c',
   'disk.c',
   'ephemeral.c',
+  'erasures.c',
   'families.c',
   'heal.c',
   'historians.c',
@@ -125,7 +126,7 @@ test('sim', sim, args: ['--seeds', '26-200', '--jobs', '2'], suite: 'sim', timeo
 test('sim_tokens', sim, args: ['--with', 'mounts,rules,new-tokens,cluster-leases', '--seconds', '10', '--seeds', '1-8'], suite: 'sim', timeout: 300)
 test('sim_uploads', sim, args: ['--with', 'mounts,queues,values,store', '--seconds', '10', '--seeds', '1-8'], suite: 'sim', timeout: 300)
 test('sim_losses', sim, args: ['--with', 'queues,losses', '--seconds', '10', '--seeds', '35-46'], suite: 'sim', timeout: 300)
-# Checks V28, V35.
+# Checks V28, V34, V35.
 test('sim_history', sim, args: ['--with', 'mounts,takeovers,history', '--seconds', '10', '--seeds', '1-8'], suite: 'sim', timeout: 300)
 
 # Runs that have once failed: the seed, the profile and the features. They stay the same when mix.c changes.

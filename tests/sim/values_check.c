@@ -6,8 +6,10 @@
 #include <inttypes.h>
 
 #include "core/cache/internal.h"
+#include "tests/sim/historians.h"
 
 #define SLACK_US (80 * SIM_MS) /* for ticks, and for clocks that are off by 1 % */
+#define HELD_US (CORE_CACHE_HOLD_MS * SIM_MS * 9 / 10)
 
 uint64_t values_incarnation(const struct sim_node *n)
 {
@@ -147,7 +149,7 @@ static bool could_be_lost(const struct sim_node *reader, const struct value_stat
 void values_held(struct sim *s, unsigned name, uint64_t file)
 {
 	/* The node's clock may be as fast as leases tolerate, and was read a moment ago. */
-	s->values->truth[name].held_until_us = s->now_us + CORE_CACHE_HOLD_MS * SIM_MS * 9 / 10;
+	s->values->truth[name].held_until_us = s->now_us + HELD_US;
 	s->values->truth[name].held_file = file;
 }
 
@@ -184,9 +186,10 @@ static bool is_held_back(const struct sim_node *reader, const struct value_truth
 	const struct sim_node *writer = &reader->sim->nodes[is->node];
 
 	return is->held && is->file == t->held_file && is->node != reader->id &&
-	       reader->sim->now_us < t->held_until_us && writer->presence == SIM_UP &&
-	       !writer->stopping && values_incarnation(writer) == is->incarnation &&
-	       !changes_name(writer, t) &&
+	       reader->sim->now_us < t->held_until_us &&
+	       !historians_have_synced(reader->sim, is->node, t->held_until_us - HELD_US) &&
+	       writer->presence == SIM_UP && !writer->stopping &&
+	       values_incarnation(writer) == is->incarnation && !changes_name(writer, t) &&
 	       (writer->options.client ||
 		       raft_config_find(node_members(writer->node), writer->id) != NULL);
 }
