@@ -63,7 +63,7 @@ def folder_of(path):
 
 
 def is_from_top(header):
-    is_generated = header.endswith(".pb-c.h")
+    is_generated = header.endswith((".pb-c.h", ".gen.h"))
     return ".." not in header and os.path.exists(os.path.dirname(header) if is_generated else header)
 
 

@@ -9,6 +9,7 @@
 #include "tests/sim/restorers.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/values.h"
+#include "tests/sim/tours.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -565,6 +566,7 @@ void chaos_start(struct sim *s)
 	chunkfile_start(s);
 	lease_holders_start(s);
 	restorers_start(s);
+	tours_start(s);
 	addresses_start(s);
 	sim_at(s, s->profile.fault_every_us, 0, fault_strikes);
 }

@@ -15,6 +15,7 @@
 #include <stdio.h>
 
 #include "core/wire.h"
+#include "tests/sim/tours.h"
 
 #define STOP_MAX_MS 5000 /* for a clean shutdown, as in the daemon's unit file */
 
@@ -415,6 +416,7 @@ void cluster_crash(struct sim_node *n, bool reboot)
 	}
 	jobs_node_gone(s, n->id, mount_stays);
 	restorers_node_gone(s, n->id);
+	tours_node_gone(n);
 	values_node_gone(s, n->id, mount_stays);
 	makers_node_gone(s, n->id, reboot);
 	ephemeral_node_gone(n, mount_stays);
@@ -513,6 +515,12 @@ static void change_done(void *arg, int error, uint64_t id, const char *text)
 
 void cluster_change(struct sim_node *at, enum raft_change kind, uint64_t id)
 {
+	static const enum core_member_change changes[] = {
+		[RAFT_ADD_LEARNER] = CORE_MEMBER_ADD,
+		[RAFT_PROMOTE] = CORE_MEMBER_PROMOTE,
+		[RAFT_REMOVE] = CORE_MEMBER_REMOVE,
+		[RAFT_DEMOTE] = CORE_MEMBER_DEMOTE,
+	};
 	struct sim_node *n = cluster_node(at->sim, id);
 
 	if (at->change.under_way) {
@@ -524,6 +532,6 @@ void cluster_change(struct sim_node *at, enum raft_change kind, uint64_t id)
 	SIM_TRACE(at->sim, at->id, "member.ask", "kind=%d id=%" PRIu64, (int)kind, id);
 	(void)turn_begin(at);
 	at->change = (struct membership_change){true, kind, id};
-	node_change_member(at->node, kind, id, n->addr, change_done, at);
+	core_change_member(node_core(at->node), changes[kind], id, n->addr, change_done, at);
 	turn_end(at);
 }

@@ -19,6 +19,7 @@
 #include "core/node/repair.h"
 #include "tests/sim/historians.h"
 #include "tests/sim/restorers.h"
+#include "tests/sim/tours.h"
 
 #define STEP_US (50 * SIM_MS)
 #define QUIET_MS 1500 /* more than twice any election timeout */
@@ -170,7 +171,8 @@ static bool all_is_well(struct sim *s, char *why, size_t size)
 	       holds_match(s, why, size) && jobs_are_done(s, why, size) &&
 	       store_is_swept(s, why, size) && values_are_well(s, why, size) &&
 	       wall_clocks_are_well(s, why, size) && ephemeral_is_well(s, why, size) &&
-	       historians_are_well(s, why, size) && restorers_are_well(s, why, size);
+	       historians_are_well(s, why, size) && restorers_are_well(s, why, size) &&
+	       tours_are_well(s, why, size);
 }
 
 /* The number of entries that the node furthest behind still lacks. */
@@ -283,6 +285,16 @@ static void owners_let_go(struct sim *s)
 	}
 }
 
+static bool has_locks(const struct state *st)
+{
+	const struct lock *l = state_locks(st);
+
+	while (l != NULL && tours_use(l->name)) {
+		l = l->next;
+	}
+	return l != NULL;
+}
+
 /* Delegations without holders are returned after some idle time, and the session of a node that was
  * removed while it was down lasts for its time to live. Then the table must be empty. */
 static void table_empties(struct sim *s)
@@ -290,7 +302,7 @@ static void table_empties(struct sim *s)
 	uint64_t wait_ms = s->nodes[1].options.delegation_idle_ms + s->profile.ttl_ms + 1000;
 	uint64_t deadline_us = s->now_us + wait_ms * SIM_MS;
 
-	while (state_locks(node_state(cluster_leader(s)->node)) != NULL) {
+	while (has_locks(node_state(cluster_leader(s)->node))) {
 		if (s->now_us > deadline_us) {
 			sim_fail(s, "ghosts", "everybody let go, and the table is not empty");
 		}

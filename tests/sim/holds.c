@@ -12,6 +12,7 @@
  *   - The lock table has exactly the holders and waiters that exist.
  */
 #include "tests/sim/sim.h"
+#include "tests/sim/tours.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -516,6 +517,9 @@ bool holds_match(struct sim *s, char *why, size_t size)
 	}
 	st = node_state(leader->node);
 	for (const struct lock *l = state_locks(st); l != NULL; l = l->next) {
+		if (tours_use(l->name)) {
+			continue;
+		}
 		add_claims(l, &table);
 		if (!claims_match(s, st, l, l->holders, why, size) ||
 			!claims_match(s, st, l, l->waiters, why, size)) {

@@ -151,14 +151,14 @@ static void ask(struct sim_lease_holder *h, struct sim_node *n)
 	}
 	if (h->does == HOLDER_ACQUIRES) {
 		struct core_lease_ref ref = h->ref;
+		const struct core_lock_request req = {.name = name_of(h),
+			.shared = h->shared,
+			.wait = rng_permille(rng, 800),
+			.slots = h->slots};
 
 		ref.ttl_ms -= h->plan % 3 == 0 ? ref.ttl_ms / 2 : 0;
-		h->op = (h->plan % 4 == 0 ? core_lease_await : core_lease_lock)(c, &ref,
-			&(struct core_lock_request){.name = name_of(h),
-				.shared = h->shared,
-				.wait = rng_permille(rng, 800),
-				.slots = h->slots},
-			answered, h);
+		h->op = h->plan % 4 == 0 ? core_lease_await(c, &ref, &req, answered, h)
+					 : core_lease_lock(c, &ref, &req, answered, h);
 	} else if (h->does == HOLDER_RENEWS && h->plan % 3 == 0 && relies(h)) {
 		struct core_lease_ref brief = h->ref; /* as for a pop with a short ttl */
 

@@ -40,6 +40,7 @@ struct board {
 	uint64_t next; /* next seed, counted atomically */
 	uint64_t last;
 	bool stop;
+	struct operation_counts operations;
 	struct slot slot[JOBS_MAX];
 };
 
@@ -51,6 +52,7 @@ struct run {
 	bool keep_going;
 	bool twice;
 	bool quiet;
+	bool every_operation;
 	enum sim_bias bias;
 	unsigned features;
 	bool exact;
@@ -159,6 +161,7 @@ static void run_and_count(const struct run *r, uint64_t seed)
 	mine->deadlocks += s->n_deadlocks;
 	mine->lost += s->n_lost;
 	sim_free(s);
+	operations_count_seed(&r->board->operations);
 	if (r->twice) {
 		s = run_seed(r, seed, false, TAIL_LINES); /* the trace must change nothing */
 		if (s->hash != hash) {
@@ -341,7 +344,10 @@ static int run_all(struct run *r)
 		     " deadlocks, %" PRIu64 " sessions lost; %.1f s\n",
 		sum.seeds, r->chaos_ms / 1000, failures, sum.events, sum.grants, sum.waits,
 		sum.deadlocks, sum.lost, seconds_since(&start));
-	return failures > 0 ? EXIT_FAILURE : EXIT_SUCCESS;
+	if (failures > 0 || (r->every_operation && !operations_check(&r->board->operations))) {
+		return EXIT_FAILURE;
+	}
+	return EXIT_SUCCESS;
 }
 
 static int run_traced(const struct run *r)
@@ -448,6 +454,7 @@ static int usage(FILE *to)
 
 	(void)fprintf(to,
 		"usage: sim --seeds FROM-TO [--jobs N] [--seconds N] [--keep-going] [--twice]\n"
+		"           [--every-operation]     do they call all of include/coordfs/?\n"
 		"       sim --seed N [--seconds N] [--trace | --tail LINES]\n"
 		"       sim --scenario FILE... [--trace]\n"
 		"       sim_planted --seed N --plant NAME\n"
@@ -510,6 +517,7 @@ static bool parse_options(int argc, char **argv, struct run *r, enum what *ret_w
 		{"stored", no_argument, NULL, 'S'},
 		{"exact", no_argument, NULL, 'x'},
 		{"twice", no_argument, NULL, '2'},
+		{"every-operation", no_argument, NULL, 'e'},
 		{"with", required_argument, NULL, 'w'},
 		{"scenario", no_argument, NULL, 'c'},
 		{"planted", no_argument, NULL, 'P'},
@@ -570,6 +578,7 @@ static bool parse_options(int argc, char **argv, struct run *r, enum what *ret_w
 				       (o == 'B' ? WITH_BACKLOG : 0);
 			r->exact |= o == 'x';
 			r->twice |= o == '2';
+			r->every_operation |= o == 'e';
 			ok = o != '?';
 			break;
 		}

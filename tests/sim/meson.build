@@ -1,3 +1,6 @@
+sim_operations = custom_target('sim_operations', output: 'operations.gen.h', depfile: 'operations.d',
+  command: [find_program('operations.py'), '@OUTPUT@', '@DEPFILE@'])
+
 # The simulator runs the core of the product on virtual time.
 sim_sources = files(
   'addresses.c',
@@ -33,6 +36,7 @@ sim_sources = files(
   'moments.c',
   'mounts.c',
   'net.c',
+  'operations.c',
   'owner_minds.c',
   'owners.c',
   'plants.c',
@@ -46,12 +50,17 @@ sim_sources = files(
   'snapfile.c',
   'store.c',
   'takeovers.c',
+  'tour_locks.c',
+  'tour_node.c',
+  'tour_queues.c',
+  'tour_values.c',
+  'tours.c',
   'values.c',
   'values_check.c',
   'wall_clocks.c',
   'watch.c',
   'world.c',
-) + io_lanes + lock_model + history_model + journal_model + invariants_sources
+) + io_lanes + lock_model + history_model + journal_model + invariants_sources + [sim_operations]
 sim_speed = ['optimization=2']
 
 sim = executable('sim', sim_sources,
@@ -121,8 +130,9 @@ test('sim_scenarios', sim, args: ['--scenario', sim_scenarios], suite: 'sim', ti
 test('sim_mix', sim, args: ['--check-mix'], suite: 'sim', timeout: 120)
 test('sim_replay', sim, args: ['--seeds', '1-10', '--twice'], suite: 'sim', timeout: 300)
 test('sim_seeds', sim, args: ['--seeds', '11-25', '--jobs', '2'], suite: 'sim', timeout: 300) # also with sanitizers
+# These seeds must also call every operation of include/coordfs/: see operations.h.
 # Checks C8.
-test('sim', sim, args: ['--seeds', '26-200', '--jobs', '2'], suite: 'sim', timeout: 900)
+test('sim', sim, args: ['--seeds', '26-200', '--jobs', '2', '--every-operation'], suite: 'sim', timeout: 900)
 test('sim_tokens', sim, args: ['--with', 'mounts,rules,new-tokens,cluster-leases', '--seconds', '10', '--seeds', '1-8'], suite: 'sim', timeout: 300)
 test('sim_uploads', sim, args: ['--with', 'mounts,queues,values,store', '--seconds', '10', '--seeds', '1-8'], suite: 'sim', timeout: 300)
 test('sim_losses', sim, args: ['--with', 'queues,losses', '--seconds', '10', '--seeds', '35-46'], suite: 'sim', timeout: 300)

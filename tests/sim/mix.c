@@ -48,6 +48,7 @@ static const struct {
 	{WITH_NEW_TOKENS, "new-tokens", 300, 0},
 	{WITH_HISTORY, "history", 150, 0},
 	{WITH_RESTORES, "restores", 200, 0},
+	{WITH_TOURS, "tours", 300, 0},
 };
 
 static const struct {
@@ -110,6 +111,7 @@ void mix_draw(struct sim_options *o)
 	}
 	if ((o->features & WITH_DAMAGE) != 0) {
 		o->features &= ~(unsigned)WITH_RESTORES; /* its check reads all jobs */
+		o->features &= ~(unsigned)WITH_TOURS;    /* a step must know its result */
 	}
 }
 

@@ -9,6 +9,7 @@
 #include "core/raft/entry.h"
 #include "core/state/state.h"
 #include "tests/sim/model_internal.h"
+#include "tests/sim/tours.h"
 
 /* --- commands of locks --------------------------------------------------------------- */
 
@@ -500,6 +501,8 @@ static void apply(struct model *m, const Wire__Command *cmd)
 		return;
 	case WIRE__COMMAND__OP_LOCK_LINK:
 	case WIRE__COMMAND__OP_LOCK_SET_ATTR:
+		(void)is_next(m, cmd); /* only tours send these, and check their own locks */
+		return;
 	case WIRE__COMMAND__OP_LEASE_RENEW:
 	case WIRE__COMMAND__OP_LEASE_END:
 	case WIRE__COMMAND__OP__NOT_SET:
@@ -722,13 +725,16 @@ bool model_agrees(const struct model *m, const struct state *st, char *why, size
 		return false;
 	}
 	DL_FOREACH (m->locks, l) {
+		if (tours_use(l->name)) {
+			continue;
+		}
 		held += l->delegate != 0 || lock_model_n_holders(&l->lock) > 0;
 		if (!lock_agrees(l, state_lock(st, l->name, strlen(l->name)), why, size)) {
 			return false;
 		}
 	}
 	for (const struct lock *real = state_locks(st); real != NULL; real = real->next) {
-		held += lease_holders_use(real);
+		held += lease_holders_use(real) || tours_use(real->name);
 	}
 	if (held != state_n_locks(st)) {
 		(void)snprintf(why, size, "a lock is there that nobody has asked for");

@@ -44,6 +44,8 @@
  *     store.c                  the store for messages and values, in some runs
  *     values.c, values_check.c, links.c     readers and writers of cached values: see values.h
  *     historians.c             readers of the past of values: see historians.h
+ *     tours.c, tour_*.c        users who call the rarer operations: see tours.h
+ *     operations.c             checks that the seeds call every operation of include/coordfs/
  *     scenario.c               runs scripts
  *     main.c                   runs many seeds, several at a time
  */
@@ -67,6 +69,7 @@
 #include "tests/sim/wall_clocks.h"
 #include "tests/sim/ephemeral.h"
 #include "tests/sim/lease_holders.h"
+#include "tests/sim/operations.h"
 
 #define SIM_IDS_MAX 10      /* ids 1..10: up to five at first, the others join */
 #define SIM_CLIENTS_MAX 128 /* arbitrary */
@@ -884,6 +887,7 @@ enum sim_feature {
 	WITH_NEW_TOKENS = 1 << 21, /* with WITH_RULES: an operator replaces tokens (rules.c) */
 	WITH_HISTORY = 1 << 22,    /* with WITH_VALUES: the past of values (historians.h) */
 	WITH_RESTORES = 1 << 23,   /* a protected queue is restored from a backup (restorers.h) */
+	WITH_TOURS = 1 << 24,      /* users call the rarer operations (tours.h) */
 	WITH_END_,                 /* above the bit of each feature */
 };
 
@@ -964,6 +968,7 @@ struct sim {
 	struct values *values;         /* owned; NULL: a run without cached values (values.h) */
 	struct historians *historians; /* owned; NULL: a run without histories */
 	struct restorers restorers;
+	struct tours *tours;     /* owned; NULL: a run without tours */
 	struct sim_store *store; /* owned; NULL: all bytes are in the log */
 	struct mounts *mounts;   /* owned; NULL: a run without client mounts */
 	struct watch *watch;     /* owned */

@@ -16,6 +16,7 @@
 #include <inttypes.h>
 
 #include "core/node/internal.h"
+#include "tests/sim/tours.h"
 
 #define DRAIN_POLL_US (2 * SIM_MS)
 #define DRAIN_POLLS 500 /* then the process is killed */
@@ -278,6 +279,7 @@ void takeovers_done(void *ctx)
 	owners_ask_again(n);
 	core_locks_here(node_core(n->node), release_rest, n);
 	jobs_taken_over(n);
+	tours_taken_over(n);
 	core_pops_return_rest(node_core(n->node));
 	cluster_wake(n);
 }

@@ -344,6 +344,7 @@ void sim_free(struct sim *s)
 	jobs_free(s);
 	values_free(s);
 	store_free(s);
+	free(s->tours);
 	heap_fini(&s->heap);
 	for (size_t i = 0; i < s->options.tail; i++) {
 		free(s->tail[i]);
