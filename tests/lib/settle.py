@@ -28,22 +28,34 @@ def is_paused(machine):
         return False
 
 
-def report(machine, path):
-    """Returns None if nothing listens at the machine's socket."""
+def ask(machine, request):
+    """Returns the answer, or None if nothing listens at the machine's socket."""
     with socket.socket(socket.AF_UNIX) as s:
         s.settimeout(1)
         try:
             s.connect(f"{machine}/http.sock")
-            s.sendall(f"GET {path} HTTP/1.0\r\n\r\n".encode())
-            answer = s.makefile("rb").read()
+            s.sendall(request.encode())
+            return s.makefile("rb").read()
         except (FileNotFoundError, ConnectionRefusedError):
             return None
         except OSError as e:
             raise Unsettled(f"{machine} does not answer: {e}")
+
+
+def report(machine, path):
+    answer = ask(machine, f"GET {path} HTTP/1.0\r\n\r\n")
+    if answer is None:
+        return None
     head, _, body = answer.partition(b"\r\n\r\n")
     if b" 200 " not in head:
         raise Unsettled(f"{machine} answers {answer[:200]}")
     return json.loads(body)
+
+
+def catch_up(client):
+    """A client hears late of entries that do not concern it, unless it has to answer a listing."""
+    body = '{"key": "no such directory"}'
+    ask(client, f"POST /cache/list HTTP/1.0\r\nContent-Length: {len(body)}\r\n\r\n{body}")
 
 
 class Cluster:
@@ -89,6 +101,8 @@ class Cluster:
             if raft["leader"] != lead["id"]:
                 raise Unsettled(f"{machine} follows {raft['leader']}, and not {lead['id']}")
             if raft["applied"] < self.target[1]:
+                if raft["role"] == "client":
+                    catch_up(machine)
                 raise Unsettled(f"{machine} has applied {raft['applied']} of {self.target[1]} entries")
 
     def check_sessions(self, running, leader):
