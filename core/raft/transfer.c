@@ -124,10 +124,7 @@ void raft_transfer_flush(struct raft *r)
 		return;
 	}
 	p = raft_peer_find(r, r->transfer_to);
-	if (p == NULL || !p->voter) {
-		r->transfer_to = 0; /* removed meanwhile */
-		return;
-	}
+	ASSERT(p != NULL && p->voter); /* no configuration changes during a transfer */
 	if (p->match < rlog_last(&r->log)) {
 		return;
 	}

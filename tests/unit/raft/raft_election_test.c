@@ -6,6 +6,7 @@
 #include <errno.h>
 
 #include "include/coordfs/util.h"
+#include "core/raft/raft_internal.h"
 
 static int setup(void **state)
 {
@@ -437,11 +438,51 @@ static void impossible_options_and_logs_are_refused(void **state)
 	st.term = 0;
 	assert_int_equal(raft_new(&o, &env, &st, 0, &r), -EINVAL); /* newer than st.term */
 	st.term = 1;
+	st.snapshot_index = 1;
+	assert_int_equal(raft_new(&o, &env, &st, 0, &r), -EINVAL); /* a snapshot without a term */
+	st.snapshot_index = 0;
+	st.snapshot_term = 1;
+	assert_int_equal(raft_new(&o, &env, &st, 0, &r), -EINVAL); /* a term without a snapshot */
+	st.snapshot_term = 0;
 	st.config = NULL;
 	assert_int_equal(raft_new(&o, &env, &st, 0, &r), -EINVAL);
 	raft_entry_unref(gap[0]);
 	raft_entry_unref(gap[1]);
 	raft_entry_unref(bad_config[0]);
+}
+
+static void only_the_newest_report_of_a_real_term_makes_a_vote_durable(void **state)
+{
+	struct fixture *f = *state;
+	struct raft *r = raft_of(f, 2);
+	const struct raft_msg request = {.kind = RAFT_VOTE_REQ, .from = 1, .term = 5};
+
+	hold_disk(f, 2);
+	tell(f, 2, request);
+	raft_vote_durable(r, 6, 1); /* a term that the server has not reached */
+	flush(f, 2);
+	assert_null(last_sent(f, 2, 1, RAFT_VOTE_RESP));
+	assert_true(disk_work(f, 2, true));
+	raft_vote_durable(r, 4, 3); /* late */
+	flush(f, 2);
+	assert_true(last_sent(f, 2, 1, RAFT_VOTE_RESP)->ok);
+}
+
+static void answers_that_wait_for_a_stalled_disk_are_limited(void **state)
+{
+	struct fixture *f = *state;
+	const struct raft_msg request = {.kind = RAFT_VOTE_REQ, .from = 1, .term = 1};
+
+	f->muted[RAFT_VOTE_RESP] = true;
+	hold_disk(f, 2);
+	for (unsigned i = 0; i < RAFT_OUT_MAX + 10; i++) {
+		tell(f, 2, request);
+	}
+	release_disk(f, 2);
+	settle(f);
+	assert_int_equal(f->sent[2][RAFT_VOTE_RESP], RAFT_OUT_MAX);
+	tell(f, 2, request);
+	assert_int_equal(f->sent[2][RAFT_VOTE_RESP], RAFT_OUT_MAX + 1);
 }
 
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -476,6 +517,8 @@ int main(void)
 		cmocka_unit_test(a_full_disk_refuses_proposals),
 		T(a_leader_of_the_past_learns_the_present_term),
 		T(impossible_options_and_logs_are_refused),
+		T(only_the_newest_report_of_a_real_term_makes_a_vote_durable),
+		T(answers_that_wait_for_a_stalled_disk_are_limited),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

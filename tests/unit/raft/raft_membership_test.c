@@ -97,6 +97,8 @@ static void impossible_changes_are_refused(void **state)
 	assert_int_equal(change(f, 1, RAFT_PROMOTE, 3), -EEXIST);
 	assert_int_equal(change(f, 1, RAFT_PROMOTE, 9), -ENOENT);
 	assert_int_equal(change(f, 1, RAFT_REMOVE, 9), -ENOENT);
+	assert_int_equal(change(f, 1, RAFT_DEMOTE, 9), -ENOENT);
+	assert_int_equal(raft_last_index(raft_of(f, 1)), 1);
 }
 
 static void the_number_of_servers_is_limited(void **state)
@@ -114,6 +116,49 @@ static void the_number_of_servers_is_limited(void **state)
 	assert_int_equal(rc, -ENOBUFS);
 	assert_int_equal(raft_config(raft_of(f, 1))->n, RAFT_SERVERS_MAX);
 	fixture_free(f);
+}
+
+/* No server could decode the configuration. */
+static void the_number_of_voters_is_limited(void **state)
+{
+	struct fixture *f = fixture_new(RAFT_VOTERS_MAX);
+
+	(void)state;
+	elect(f, 1);
+	assert_int_equal(change(f, 1, RAFT_ADD_LEARNER, 100), 0);
+	settle(f);
+	assert_int_equal(change(f, 1, RAFT_PROMOTE, 100), -ENOBUFS);
+	assert_false(raft_config_find(raft_config(raft_of(f, 1)), 100)->voter);
+	fixture_free(f);
+}
+
+/* So the successor stays a voter, and its log stays complete. */
+static void a_leader_that_hands_over_appends_nothing(void **state)
+{
+	struct fixture *f = *state;
+	struct raft *r = raft_of(f, 1);
+	const struct raft_server moved = {.id = 2, .addr = "elsewhere:1"};
+	uint64_t index;
+
+	elect(f, 1);
+	assert_int_equal(raft_transfer(r, 2, f->now), 0);
+	assert_int_equal(change(f, 1, RAFT_REMOVE, 2), -EAGAIN);
+	assert_int_equal(change(f, 1, RAFT_DEMOTE, 2), -EAGAIN);
+	assert_int_equal(raft_record_move(r, &moved), -EAGAIN);
+	assert_int_equal(raft_propose_reserved(r, "x", 1, &index), -EAGAIN);
+	assert_int_equal(raft_last_index(r), 1);
+	settle(f);
+	assert_role(f, 2, RAFT_LEADER);
+}
+
+/* The removal is in force before it is committed. */
+static void a_server_that_is_being_removed_is_no_successor(void **state)
+{
+	struct fixture *f = *state;
+
+	elect(f, 1);
+	assert_int_equal(change(f, 1, RAFT_REMOVE, 2), 0);
+	assert_int_equal(raft_transfer(raft_of(f, 1), 2, f->now), -EAGAIN);
 }
 
 static void one_change_at_a_time(void **state)
@@ -375,6 +420,8 @@ static void what_is_no_configuration_is_refused(void **state)
 		-EBADMSG);
 	assert_int_equal(raft_config_copy(&(struct raft_config){RAFT_VOTERS_MAX, many}, &copy), 0);
 	raft_config_fini(&copy);
+	memset(many[0].addr, 'a', sizeof many[0].addr); /* without a NUL */
+	assert_int_equal(raft_config_copy(&(struct raft_config){1, many}, &copy), -EBADMSG);
 	free(many);
 }
 
@@ -387,6 +434,9 @@ int main(void)
 		T(a_learner_that_caught_up_becomes_a_voter),
 		T(impossible_changes_are_refused),
 		cmocka_unit_test(the_number_of_servers_is_limited),
+		cmocka_unit_test(the_number_of_voters_is_limited),
+		T(a_leader_that_hands_over_appends_nothing),
+		T(a_server_that_is_being_removed_is_no_successor),
 		T(one_change_at_a_time),
 		T(no_change_before_an_entry_of_the_own_term_is_committed),
 		T(a_configuration_is_in_force_on_append),

@@ -445,6 +445,41 @@ static void a_restart_finds_trailing_entries_before_the_snapshot(void **state)
 	assert_all_applied(f, 53);
 }
 
+/* The message would have the index of the new snapshot, and bytes of the old one. */
+static void a_chunk_that_was_read_from_a_replaced_snapshot_is_not_sent(void **state)
+{
+	struct fixture *f = *state;
+	static const uint8_t data[100];
+
+	leave_3_behind(f);
+	(void)propose(f, 1, "x");
+	settle(f);
+	hold_disk(f, 1);
+	heal(f);
+	pass(f, 200); /* the leader asks its disk for the first chunk */
+	take_snapshot(f, 1);
+	raft_snapshot_chunk(raft_of(f, 1), 3, 51, 0, data, sizeof data, f->snapshot_bytes, 0);
+	assert_null(last_sent(f, 1, 3, RAFT_SNAPSHOT_REQ));
+	release_disk(f, 1);
+	pass(f, 500);
+	assert_int_equal(raft_snapshot_index(raft_of(f, 3)), 52);
+}
+
+static void a_snapshot_from_a_second_leader_of_the_term_is_ignored(void **state)
+{
+	struct fixture *f = *state;
+	struct raft_msg m;
+
+	elect(f, 1);
+	m = chunk(f, 50, 0);
+	m.from = 3;
+	for (uint64_t id = 1; id <= 2; id++) {
+		tell(f, id, m);
+		assert_int_equal(server(f, id)->chunks_written, 0);
+		assert_int_equal(raft_leader(raft_of(f, id)), 1);
+	}
+}
+
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -471,6 +506,8 @@ int main(void)
 		T(a_log_that_ends_before_the_snapshot_is_given_up_at_start),
 		T(a_snapshot_of_a_later_term_than_the_vote_is_a_start),
 		T(a_restart_finds_trailing_entries_before_the_snapshot),
+		T(a_chunk_that_was_read_from_a_replaced_snapshot_is_not_sent),
+		T(a_snapshot_from_a_second_leader_of_the_term_is_ignored),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
