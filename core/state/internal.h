@@ -485,7 +485,7 @@ struct lock *lock_new(struct state *s, const void *name, size_t name_len, uint64
 void lock_free(struct state *s, struct lock *l);
 /* The bytes are copied. */
 void lock_put_value(struct state *s, struct lock *l, const void *bytes, size_t len);
-/* Set the lock's attributes as a file, copied. It has none so far, or some with the same id. */
+/* Set the lock's attributes as a file, copied. It has none so far. */
 void lock_set_file(struct state *s, struct lock *l, const struct lock_file *file);
 void lock_clear_file(struct state *s, struct lock *l);
 
@@ -886,7 +886,7 @@ bool chunk_from_record(struct message_chunk *c, const uint8_t *record, size_t le
 void chunk_record_each(const uint8_t *record, size_t len,
 	void (*each)(void *arg, const struct message *m), void *arg);
 /* At the end of the snapshot, sort the queues by serial, and link them to their delayed messages.
- * Returns false if two have the same serial, or if delayed messages have no queue. */
+ * Returns false if delayed messages have no queue. */
 bool queue_restore_sort(struct state *s);
 
 /* --- value.c: the commands ---------------------------------------------------------------- */

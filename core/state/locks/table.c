@@ -93,15 +93,11 @@ size_t state_links(const struct state *s, uint64_t id)
 
 void lock_set_file(struct state *s, struct lock *l, const struct lock_file *file)
 {
-	if (l->file == NULL) {
-		l->file = xmemdup(file, sizeof *file);
-		if (file->id != 0) {
-			TABLE_GET(s->files, id, file->id)->n++;
-		}
-		return;
+	ASSERT(l->file == NULL);
+	l->file = xmemdup(file, sizeof *file);
+	if (file->id != 0) {
+		TABLE_GET(s->files, id, file->id)->n++;
 	}
-	ASSERT(l->file->id == file->id);
-	*l->file = *file;
 }
 
 void lock_clear_file(struct state *s, struct lock *l)

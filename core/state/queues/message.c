@@ -584,13 +584,9 @@ static void chunk_remove(struct message_chunk *c, uint32_t i)
 static void join_with_next(struct state *s, struct queue *q, size_t i)
 {
 	struct messages *m = &q->messages;
-	struct message_chunk *c, *next;
+	struct message_chunk *c = chunk_at(m, i);
+	struct message_chunk *next = chunk_at(m, i + 1);
 
-	if (i + 1 >= m->n) {
-		return;
-	}
-	c = chunk_at(m, i);
-	next = chunk_at(m, i + 1);
 	if (c->n + next->n > QUEUE_CHUNK_MESSAGES / 4 ||
 		c->held + next->held > QUEUE_CHUNK_BYTES / 4 ||
 		!chunk_reaches(c, chunk_last_id(next)) || !chunk_need(c) || !chunk_need(next)) {

@@ -271,8 +271,7 @@ bool queue_is_readable_from(const struct queue *q, uint64_t id);
 
 /* NULL: the message has no retry delay. */
 const struct retry *queue_retry(const struct queue *q, uint64_t id);
-/* What is left of the delay at this time: never more than all of it, whatever the clocks say.
- * Accepts NULL. */
+/* What is left of the delay at this time: never more than all of it, whatever the clocks say. */
 uint64_t retry_left_ms(const struct retry *r, uint64_t unix_ms);
 
 /* The ids of the oldest and the newest message; 0: the queue is empty. A thin state does not know

@@ -355,9 +355,6 @@ bool queue_restore_sort(struct state *s)
 
 	DL_SORT(s->queues, queue_order); /* changed queues were written early */
 	DL_FOREACH (s->queues, q) {
-		if (q->next != NULL && q->serial >= q->next->serial) {
-			return false;
-		}
 		if (queue_name_is_delayed(q->name, q->name_len) && !queue_link_delayed(s, q)) {
 			return false;
 		}

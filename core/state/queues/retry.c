@@ -11,9 +11,6 @@ const struct retry *queue_retry(const struct queue *q, uint64_t id)
 
 uint64_t retry_left_ms(const struct retry *r, uint64_t unix_ms)
 {
-	if (r == NULL) {
-		return 0;
-	}
 	return r->delay_ms - MIN(r->delay_ms, unix_ms - MIN(unix_ms, r->failed_unix_ms));
 }
 
