@@ -1,14 +1,10 @@
 /*
  * access_test.c - the exact right that a command needs: each weaker rule is refused.
  */
+#include "tests/unit/state/command_fixture.h"
 #include "tests/unit/state/queue_state_fixture.h"
 
 #include "core/state/access.h"
-
-#define COMMAND(KIND, Type, field, ...)                                                            \
-	WIRE_COMMAND(KIND, field,                                                                  \
-		(&(Wire__##Type){.base = PROTOBUF_C_MESSAGE_INIT(&wire__##field##__descriptor),    \
-			__VA_ARGS__}))
 
 /* The token has this rule, and may do anything with the queue or lock "own". */
 static bool allows(struct state_fixture *f, const char *rule, const Wire__Command *cmd)
@@ -125,6 +121,22 @@ static void only_directories_on_the_way_to_a_prefix_may_be_made(void **state)
 	assert_verbs_to_create("", "apps", true);
 }
 
+static void a_session_needs_no_right_to_end(void **state)
+{
+	assert_true(
+		allows(*state, "read:locks/l", COMMAND(SESSION_END, SessionEnd, session_end, 1)));
+}
+
+static void rights_with_an_invalid_rule_are_refused(void **state)
+{
+	char good[] = "read:cache/a", bad[] = "fly:cache/a";
+	char *rules[] = {good, bad};
+	struct rights r;
+
+	assert_true(rights_from_wire(MESSAGE(Rights, rights, 1, rules), &r));
+	assert_false(rights_from_wire(MESSAGE(Rights, rights, 2, rules), &r));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -133,6 +145,8 @@ int main(void)
 		unit_test_with_state(share_allows_no_acquire_that_excludes_readers),
 		cmocka_unit_test(a_reader_of_0_3_0_takes_share_for_read),
 		unit_test_with_state(only_directories_on_the_way_to_a_prefix_may_be_made),
+		unit_test_with_state(a_session_needs_no_right_to_end),
+		cmocka_unit_test(rights_with_an_invalid_rule_are_refused),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

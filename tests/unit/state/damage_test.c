@@ -8,6 +8,8 @@
 #include "core/state/backlog/damage.h"
 #include "core/state/backlog/salvage.h"
 #include "core/state/queues/leased.h"
+#include "tests/unit/state/command_fixture.h"
+#include "tests/unit/state/records_fixture.h"
 
 /* Two nodes that have applied the same 100 pushes to the queue `q`. */
 struct pair {
@@ -653,6 +655,243 @@ static void a_salvage_entry_names_its_node_and_changes_nothing(void **state)
 	assert_int_equal(state_unix_ms(f->state), unix_ms);
 }
 
+/* --- commands and snapshots that meet damage ------------------------------------------------ */
+
+/* A node applies the same entry again after the repair. */
+static void assert_waits(struct state_fixture *f, Wire__QueueMove *op)
+{
+	assert_int_equal(try_move(f, op, NULL), -EAGAIN);
+	f->nodes[NODE].seq--;
+}
+
+/* The nodes that can read the chunk would remove only some of its messages. */
+static void a_skip_of_a_part_of_a_damaged_chunk_waits(void **state)
+{
+	struct pair *p = *state;
+	const struct damage chunk = damage(p->ours);
+	Wire__QueueMove *op = MESSAGE(QueueMove, queue_move, .skip = true,
+		.skip_from = chunk.first_id + 1, .up_to = chunk.last_id);
+
+	assert_waits(p->ours->f, op);
+	assert_int_equal(queue_named(p->ours->f, "q")->messages.depth, 100);
+	assert_true(repair(p, &chunk));
+	assert_int_equal(try_move(p->ours->f, op, NULL), 0);
+	assert_int_equal(queue_named(p->ours->f, "q")->messages.depth, 97);
+	assert_true(
+		queue_message(queue_named(p->ours->f, "q"), chunk.first_id, &(struct message){0}));
+}
+
+static void a_requeue_of_all_waits_for_damaged_dead_letters(void **state)
+{
+	struct disk_fixture *d = ((struct pair *)*state)->ours;
+
+	assert_move_waits(d, "q@dead", 0);
+	d->f->nodes[NODE].seq--;
+	assert_waits(d->f, MESSAGE(QueueMove, queue_move, .requeue = true, .up_to = UINT64_MAX));
+	assert_queue(d->f, "q", "");
+}
+
+static void skipped_dead_letters_leave_no_labels(void **state)
+{
+	struct disk_fixture *d = ((struct pair *)*state)->ours;
+	const struct queue *dead;
+	struct damage chunk;
+
+	assert_move_waits(d, "q@dead", 0);
+	d->f->nodes[NODE].seq--;
+	dead = queue_named(d->f, "q@dead");
+	assert_true(damage_next(d->backlog, false, &chunk));
+	assert_true(set_lost(d, &chunk));
+	assert_non_null(queue_label(dead, chunk.first_id));
+	assert_int_equal(
+		try_move(d->f, MESSAGE(QueueMove, queue_move, .skip = true), d->f->state), 0);
+	assert_int_equal(dead->messages.depth, 100 - chunk.count);
+	assert_int_equal(HASH_COUNT(dead->labels), dead->messages.depth);
+}
+
+static void a_record_that_is_not_the_chunk_repairs_nothing(void **state)
+{
+	struct pair *p = *state;
+	const struct damage chunk = damage(p->ours);
+	static const uint8_t garbage[] = {1, 0, 0, 0, 0xff};
+
+	assert_false(damage_repair(p->ours->backlog, &chunk, garbage, sizeof garbage));
+	assert_int_equal(backlog_usage(p->ours->backlog).damaged, 1);
+	assert_true(repair(p, &chunk));
+}
+
+/* The answer of another node may come after the repair. */
+static void a_repaired_chunk_is_not_declared_lost(void **state)
+{
+	struct pair *p = *state;
+	const struct damage chunk = damage(p->ours);
+
+	assert_true(repair(p, &chunk));
+	assert_false(set_lost(p->ours, &chunk));
+	assert_int_equal(backlog_usage(p->ours->backlog).lost, 0);
+}
+
+static void a_place_without_a_chunk_is_no_suspect(void **state)
+{
+	struct disk_fixture *d = ((struct pair *)*state)->ours;
+
+	assert_true(damage_suspect(d->f->state, 2, 0));
+	ack_all(d->f, "q");
+	assert_false(damage_suspect(d->f->state, 2, 0));
+}
+
+static void a_reader_of_lines_gets_the_first_message_of_a_damaged_chunk(void **state)
+{
+	struct disk_fixture *d = ((struct pair *)*state)->ours;
+	const struct damage chunk = damage(d);
+	const struct queue *q = queue_named(d->f, "q");
+	const uint64_t before = (chunk.first_id - queue_first_id(q)) >> QUEUE_ID_SHIFT;
+	uint64_t id;
+	size_t at;
+
+	assert_true(queue_line_at(q, (before + 2) * 21 + 5, &id, &at)); /* a line has 21 bytes */
+	assert_int_equal(id, chunk.first_id);
+	assert_int_equal(at, 0);
+}
+
+static size_t count_places(struct disk_fixture *d)
+{
+	struct backlog_cursor at = {0};
+	struct chunk_place place;
+	size_t n = 0;
+
+	while (damage_walk(d->f->state, &at, &place)) {
+		CLEANUP(freep) uint8_t *record = xmalloc(place.len);
+
+		assert_null(chunk_place_read(&d->env, &place, record));
+		n++;
+	}
+	return n;
+}
+
+static void a_walk_leaves_out_the_known_damage(void **state)
+{
+	struct disk_fixture *d = ((struct pair *)*state)->ours;
+	const size_t n = count_places(d);
+
+	(void)damage(d);
+	assert_int_equal(count_places(d), n - 1);
+}
+
+static void a_walk_goes_on_behind_a_queue_that_is_removed(void **state)
+{
+	struct disk_fixture *d = ((struct pair *)*state)->ours;
+	struct backlog_cursor at;
+
+	push_many(d->f, "removed", 100);
+	push_many(d->f, "last", 100);
+	at = (struct backlog_cursor){serial_of(d->f, "removed")};
+	remove_queue(d->f, "removed");
+	assert_true(damage_walk(d->f->state, &at, &(struct chunk_place){0}));
+	assert_int_equal(at.queue, serial_of(d->f, "last"));
+}
+
+static void only_chunks_that_a_salvage_has_changed_count_as_given_up(void **state)
+{
+	struct disk_fixture *d = ((struct pair *)*state)->ours;
+	const struct queue *q = queue_named(d->f, "q");
+	struct damage lost;
+
+	lose_file(d, 2);
+	assert_true(damage_first_lost(q, &lost));
+	assert_int_equal(damage_count_given_up(q), 0);
+	salvage_begin(d->backlog);
+	ack(d->f, "q", lost.first_id);
+	assert_int_equal(damage_count_given_up(q), 3);
+}
+
+static void a_second_state_neither_repairs_nor_reports_the_files_of_the_first(void **state)
+{
+	struct pair *p = *state;
+	struct disk_fixture *d = p->ours;
+	const uint64_t id = damage(p->theirs).first_id;
+	struct backlog *scratch;
+	struct state *second = NULL;
+	struct message m;
+
+	snapshot(d);
+	scratch = backlog_new_scratch(d->backlog);
+	assert_int_equal(restore_with(&d->newest, scratch, &second), 0);
+	assert_true(queue_message(state_queues(second), id, &m));
+	chunk_model_damage(chunk_model_find(&d->files, 2), 50, 1);
+	damage_search(second);
+	assert_string_equal(d->damage, "");
+	assert_true(backlog_usage(scratch).unrepaired);
+	assert_true(queue_message(state_queues(second), id, &m));
+	state_free(second);
+	backlog_free_scratch(scratch);
+	assert_int_equal(damage(d).first_id, id);
+}
+
+/* Take a snapshot, and let `change` spoil the record of a chunk, with the help of the next one. */
+static void spoil_snapshot(
+	struct disk_fixture *d, void (*change)(Wire__SnapChunk *w, const Wire__SnapChunk *next))
+{
+	struct records r;
+
+	snapshot(d);
+	unpack_all(&d->newest, &r);
+	change(r.r[record_at(&r, WIRE__SNAP_RECORD__RECORD_CHUNK, 0)]->chunk,
+		r.r[record_at(&r, WIRE__SNAP_RECORD__RECORD_CHUNK, 1)]->chunk);
+	pack_all(&r, &d->newest);
+	scratch_fini(&r.memory);
+}
+
+static void take_place(Wire__SnapChunk *w, const Wire__SnapChunk *next)
+{
+	w->file = next->file;
+	w->offset = next->offset;
+	w->len = next->len;
+	w->check = next->check;
+}
+
+static void a_whole_record_of_other_messages_is_damage(void **state)
+{
+	struct disk_fixture *d = ((struct pair *)*state)->ours;
+	struct message m = {0};
+
+	spoil_snapshot(d, take_place);
+	assert_int_equal(restart_from(d, &d->newest), 0);
+	while (queue_message_from(queue_named(d->f, "q"), m.id + 1, &m)) {
+	}
+	assert_non_null(strstr(d->damage, "not the chunk that the snapshot names"));
+	assert_false(queue_is_readable_from(queue_named(d->f, "q"), m.id + 1));
+}
+
+static void take_ids(Wire__SnapChunk *w, const Wire__SnapChunk *next)
+{
+	w->first_id = next->first_id;
+}
+
+static void a_snapshot_whose_chunks_overlap_is_refused(void **state)
+{
+	struct disk_fixture *d = ((struct pair *)*state)->ours;
+
+	spoil_snapshot(d, take_ids);
+	assert_int_equal(restart_from(d, &d->newest), -EBADMSG);
+}
+
+static void make_huge(Wire__SnapChunk *w, const Wire__SnapChunk *next)
+{
+	w->len = UINT32_MAX;
+}
+
+static void a_chunk_of_an_impossible_size_is_not_exported(void **state)
+{
+	struct disk_fixture *d = ((struct pair *)*state)->ours;
+	struct wire_buf whole = {0};
+
+	spoil_snapshot(d, make_huge);
+	assert_int_equal(
+		chunk_model_expand(&d->env, d->newest.data, d->newest.len, &whole), -EBADMSG);
+	wire_buf_fini(&whole);
+}
+
 #define PAIR_TEST(test) cmocka_unit_test_setup_teardown(test, pair_setup, pair_teardown)
 
 int main(void)
@@ -679,6 +918,20 @@ int main(void)
 		PAIR_TEST(a_move_waits_for_delayed_messages_and_dead_letters_too),
 		PAIR_TEST(a_salvage_changes_nothing_but_the_lost_messages),
 		PAIR_TEST(a_salvage_entry_names_its_node_and_changes_nothing),
+		PAIR_TEST(a_skip_of_a_part_of_a_damaged_chunk_waits),
+		PAIR_TEST(a_requeue_of_all_waits_for_damaged_dead_letters),
+		PAIR_TEST(skipped_dead_letters_leave_no_labels),
+		PAIR_TEST(a_record_that_is_not_the_chunk_repairs_nothing),
+		PAIR_TEST(a_repaired_chunk_is_not_declared_lost),
+		PAIR_TEST(a_place_without_a_chunk_is_no_suspect),
+		PAIR_TEST(a_reader_of_lines_gets_the_first_message_of_a_damaged_chunk),
+		PAIR_TEST(a_walk_leaves_out_the_known_damage),
+		PAIR_TEST(a_walk_goes_on_behind_a_queue_that_is_removed),
+		PAIR_TEST(only_chunks_that_a_salvage_has_changed_count_as_given_up),
+		PAIR_TEST(a_second_state_neither_repairs_nor_reports_the_files_of_the_first),
+		PAIR_TEST(a_whole_record_of_other_messages_is_damage),
+		PAIR_TEST(a_snapshot_whose_chunks_overlap_is_refused),
+		PAIR_TEST(a_chunk_of_an_impossible_size_is_not_exported),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

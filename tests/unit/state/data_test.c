@@ -124,12 +124,31 @@ static void nothing_grows_beyond_the_limit(void **state)
 	core_data_unref(d);
 }
 
+static void beginnings_are_compared_by_their_bytes(void **state)
+{
+	const uint64_t size = 3 * (uint64_t)CORE_DATA_PIECE, at = size - 10;
+	struct core_data *a = core_data_new(), *b;
+
+	assert_int_equal(core_data_resize(&a, size), 0);
+	b = core_data_ref(a);
+	assert_int_equal(core_data_write(&b, 0, "", 1), 0); /* another piece with the same bytes */
+	assert_int_equal(core_data_write(&b, at, "x", 1), 0);
+	assert_true(core_data_same(a, b, at));
+	assert_true(core_data_same(b, a, at));
+	assert_false(core_data_same(a, b, at + 1));
+	assert_false(core_data_same(b, a, at + 1));
+	assert_false(core_data_same(a, a, size + 1));
+	core_data_unref(a);
+	core_data_unref(b);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(any_writes_and_cuts_read_as_plain_memory_does),
 		cmocka_unit_test(changes_are_found_by_their_pieces),
 		cmocka_unit_test(nothing_grows_beyond_the_limit),
+		cmocka_unit_test(beginnings_are_compared_by_their_bytes),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

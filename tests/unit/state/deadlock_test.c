@@ -588,6 +588,89 @@ static void a_dense_queue_of_ranges_is_searched_in_bounded_time(void **state)
 	state_check(f->state);
 }
 
+/* --- the search ----------------------------------------------------------------------------- */
+
+/* The owner asks for the lock, which blocks its process. Its pid is ten times the node. */
+static void waits(struct state_fixture *f, struct who who, const char *name, unsigned how)
+{
+	asks(f, who, name, how, NULL, PROCESS(10 * (uint32_t)who.node));
+	assert_status(f, ST_WAITING);
+	blocks(f, who, name, 10 * (uint32_t)who.node);
+}
+
+static void a_ring_names_the_writer_that_blocks_a_row_of_readers(void **state)
+{
+	struct state_fixture *f = *state;
+
+	asks(f, ann, "x", SH, NULL, PROCESS(10));
+	asks(f, bob, "y", EX, NULL, PROCESS(20));
+	waits(f, cid, "x", EX);
+	waits(f, dan, "x", SH);
+	waits(f, (struct who){1, 2}, "y", EX);
+	waits(f, (struct who){2, 2}, "x", SH);
+	assert_events(f, "ring b|c>a>, ended b2");
+}
+
+static void the_search_goes_on_after_it_meets_a_lock_again(void **state)
+{
+	struct state_fixture *f = *state;
+
+	asks(f, ann, "x", EX, NULL, PROCESS(10));
+	asks(f, bob, "y", SH, NULL, PROCESS(20));
+	asks(f, cid, "y", SH, NULL, PROCESS(30));
+	asks(f, dan, "z", EX, NULL, PROCESS(40));
+	waits(f, (struct who){2, 2}, "z", EX);
+	waits(f, (struct who){3, 2}, "z", EX);
+	waits(f, (struct who){4, 2}, "x", EX);
+	waits(f, (struct who){1, 2}, "y", EX);
+	assert_events(f, "ring a>b>d>, ended a2");
+}
+
+/* A node that has restored a snapshot must find the same ring as the others. */
+static void the_ring_goes_through_the_oldest_wait_in_any_order_of_the_reports(void **state)
+{
+	static const char *const names[] = {"of c", "of d", "of e"};
+	static const size_t order[] = {0, 2, 1};
+	const struct blocked_one task = {20, 21, true};
+	struct state_fixture *f = *state;
+	uint64_t seqs[3];
+
+	asks(f, ann, "x", EX, NULL, PROCESS(10));
+	asks(f, bob, "y", EX, NULL, PROCESS(20));
+	for (uint32_t i = 0; i < 3; i++) {
+		asks(f, (struct who){3 + i, 1}, names[i], EX, NULL, PROCESS(30 + 10 * i));
+		asks(f, (struct who){2, 2 + i}, names[i], EX, NULL, PROCESS(20));
+		seqs[i] = asked;
+	}
+	for (size_t i = 0; i < 3; i++) {
+		const size_t k = order[i];
+
+		says(f, (struct who){2, 2 + k}, names[k], NULL, seqs[k], false, &task, 1);
+	}
+	waits(f, (struct who){5, 2}, "x", EX);
+	waits(f, (struct who){4, 2}, "x", EX);
+	waits(f, (struct who){1, 2}, "y", EX);
+	assert_events(f, "ring a>b>d>, ended a2");
+}
+
+static void the_blocked_tasks_are_read_as_they_were_reported(void **state)
+{
+	const struct blocked_one reported[] = {{20, 21, false}, {22, 22, true}};
+	struct state_fixture *f = *state;
+	struct core_blocked tasks[CORE_BLOCKED_MAX];
+
+	asks(f, ann, "x", EX, NULL, PROCESS(10));
+	asks(f, bob, "x", EX, NULL, PROCESS(20));
+	says(f, bob, "x", NULL, asked, false, reported, 2);
+	assert_int_equal(state_blocked(claim_of(f, bob), tasks), 2);
+	for (size_t i = 0; i < 2; i++) {
+		assert_int_equal(tasks[i].pid, reported[i].pid);
+		assert_int_equal(tasks[i].tid, reported[i].tid);
+		assert_int_equal(tasks[i].start, 7 * reported[i].pid);
+		assert_int_equal(tasks[i].alone, reported[i].alone);
+	}
+}
+
 #define test_listening(test) cmocka_unit_test_setup_teardown(test, setup_listening, teardown)
 
 int main(void)
@@ -617,6 +700,10 @@ int main(void)
 		test_listening(ten_thousand_waiters_are_searched_in_no_time),
 		test_listening(a_dense_queue_of_ranges_is_searched_in_bounded_time),
 		test_listening(pids_that_share_a_slot_are_told_apart),
+		test_listening(a_ring_names_the_writer_that_blocks_a_row_of_readers),
+		test_listening(the_search_goes_on_after_it_meets_a_lock_again),
+		test_listening(the_ring_goes_through_the_oldest_wait_in_any_order_of_the_reports),
+		test_listening(the_blocked_tasks_are_read_as_they_were_reported),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

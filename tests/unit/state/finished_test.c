@@ -4,6 +4,7 @@
 #include "core/state/internal.h"
 
 #include "core/state/queues/finished.h"
+#include "tests/unit/state/command_fixture.h"
 #include "tests/unit/state/queue_state_fixture.h"
 
 #define KEEP_MS 60000u
@@ -184,6 +185,33 @@ static void a_snapshot_has_the_jobs_of_its_moment(void **state)
 	}
 }
 
+/* The store has no more room than the job's message leaves. */
+static void finish_in_full_store(struct state_fixture *f, const char *name)
+{
+	uint64_t id = push_one(f, name, "job");
+	Wire__EndedJob *job = MESSAGE(EndedJob, ended_job, .id = id);
+
+	set_attr(f, name, &(struct core_queue_attr){.keep_results_ms = KEEP_MS},
+		CORE_QUEUE_SET_KEEP_RESULTS);
+	assert_ok(SUBMIT(f, QUEUE_ACK, QueueAck, queue_ack, serial_of(f, name), .n_ids = 1,
+		.ids = &id, .n_attempts = 1, .attempts = &(uint32_t){1}, .n_finished = 1,
+		.finished = &job, .quota = state_store_bytes(f->state)));
+	assert_non_null(queue_finished_job(queue_named(f, name), id));
+}
+
+static void the_queue_with_the_most_jobs_makes_room_for_others(void **state)
+{
+	struct state_fixture *f = *state;
+
+	keep_results(f, KEEP_MS);
+	finish_many(f, 10);
+	finish_in_full_store(f, "small");
+	assert_int_equal(n_kept(f), 9);
+	finish_in_full_store(f, "small");
+	assert_int_equal(n_kept(f), 8);
+	assert_int_equal(HASH_COUNT(queue_named(f, "small")->finished.jobs), 2);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -192,6 +220,7 @@ int main(void)
 		unit_test_with_state(one_command_drops_a_bounded_number_of_expired_jobs),
 		unit_test_with_state(the_jobs_of_a_removed_queue_are_freed_in_turns),
 		unit_test_with_state(a_snapshot_has_the_jobs_of_its_moment),
+		unit_test_with_state(the_queue_with_the_most_jobs_makes_room_for_others),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

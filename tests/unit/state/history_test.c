@@ -4,6 +4,7 @@
 #include "core/history/internal.h"
 #include "include/coordfs/history/moment.h"
 #include "tests/lib/history_model.h"
+#include "tests/unit/state/command_fixture.h"
 #include "tests/unit/state/history_fixture.h"
 #include "tests/unit/state/snapshot_state_fixture.h"
 
@@ -624,6 +625,70 @@ static void links_are_followed_only_within_the_kept_directory(void **state)
 	assert_miss(ASK(f, READ, "app/loop", .at_us = now(f), .follow = true), HISTORY_BAD_LINK);
 }
 
+static void a_command_of_an_older_format_begins_no_history(void **state)
+{
+	struct state_fixture *f = *state;
+	Wire__Command *cmd = COMMAND(HISTORY_SET, HistorySet, history_set, bytes_of("app"),
+		.privileged = true, .keep_ms = HOUR_MS);
+
+	make_dir(f, "app");
+	cmd->format = WIRE_FORMAT_HISTORY - 1;
+	assert_int_equal(submit(f, cmd), ST_TOO_OLD);
+	assert_null(history_at(f, "app"));
+}
+
+static void an_expiry_is_told_from_a_removal(void **state)
+{
+	struct state_fixture *f = *state;
+	const struct history_ring *entries;
+
+	(void)keep_app(f);
+	assert_ok(SUBMIT(f, VALUE_CREATE, ValueCreate, value_create, value_at(f, "app")->file,
+		bytes_of("y"), .attr = MESSAGE(ValueAttr, value_attr, .ttl_ms = 1000)));
+	f->unix_ms += 2000;
+	remove_at(f, "app/x", false, false);
+	remove_at(f, "app/y", false, true);
+	entries = &history_at(f, "app")->entries;
+	assert_int_equal(history_ring_at(entries, entries->n - 2)->change, HISTORY_REMOVED);
+	assert_int_equal(history_ring_at(entries, entries->n - 1)->change, HISTORY_EXPIRED);
+}
+
+static void set_backs_that_overlap_leave_all_their_times_ambiguous(void **state)
+{
+	struct state_fixture *f = *state;
+	uint64_t first_us, second_us;
+
+	(void)keep_app(f);
+	f->unix_ms += 60000;
+	seal(f);
+	f->unix_ms -= 30000;
+	first_us = write_dated(f, "two");
+	f->unix_ms += 20000; /* still behind the clock of the history */
+	second_us = write_dated(f, "three");
+	f->unix_ms += 60000;
+	seal(f);
+	assert_ambiguous(f, first_us);
+	assert_ambiguous(f, second_us);
+}
+
+static void paths_are_limited_and_have_no_empty_part(void **state)
+{
+	const struct core_name part = {"d", 1};
+	struct history_path p = {0};
+
+	assert_int_equal(history_path_check(history_path_name(&p)), ST_NOT_FOUND);
+	assert_int_equal(history_path_check((struct core_name){"d/", 2}), ST_NOT_FOUND);
+	while (p.len <= HISTORY_DIR_PATH_MAX) {
+		assert_true(history_path_enter(&p, part));
+	}
+	assert_false(history_path_enter(&p, part));
+	assert_int_equal(p.len, HISTORY_DIR_PATH_MAX + 2);
+	assert_ok(history_path_check(history_path_name(&p)));
+	p.bytes[p.len++] = '/';
+	p.bytes[p.len++] = 'd';
+	assert_int_equal(history_path_check(history_path_name(&p)), ST_TOO_BIG);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -644,6 +709,10 @@ int main(void)
 		unit_test_with_state(a_write_that_keeps_the_version_is_recorded),
 		unit_test_with_state(forgetting_finds_the_bytes_under_their_former_name),
 		unit_test_with_state(links_are_followed_only_within_the_kept_directory),
+		unit_test_with_state(a_command_of_an_older_format_begins_no_history),
+		unit_test_with_state(an_expiry_is_told_from_a_removal),
+		unit_test_with_state(set_backs_that_overlap_leave_all_their_times_ambiguous),
+		cmocka_unit_test(paths_are_limited_and_have_no_empty_part),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

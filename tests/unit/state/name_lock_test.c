@@ -3,6 +3,7 @@
  * how it ends; second names, attributes, permanence and forced release; all of this in snapshots.
  */
 #include "tests/invariants/invariants.h"
+#include "tests/unit/state/command_fixture.h"
 #include "tests/unit/state/name_fixture.h"
 
 #define R(start, end) ((struct core_range){(start), (end)})
@@ -647,6 +648,18 @@ static void snapshots_are_of_their_moment(void **state)
 	}
 }
 
+static void a_name_does_not_become_an_invalid_range(void **state)
+{
+	struct state_fixture *f = *state;
+
+	take_name(f, 1, "x");
+	assert_int_equal(SUBMIT(f, LOCK_ACQUIRE, LockAcquire, lock_acquire, bytes_of("x"), 1,
+				 .kind = WIRE__LOCK_KIND__RECORD, .start = 5, .end = 4,
+				 .from_name = lock_named(f, "x")->file->id),
+		ST_DENIED);
+	assert_int_equal(claim_owner(lock_named(f, "x")->holders).kind, CORE_NAME);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -679,6 +692,7 @@ int main(void)
 		unit_test_with_state(who_loses_a_range_by_force_loses_all),
 		unit_test_with_state(force_leaves_a_permanent_lock_in_place),
 		cmocka_unit_test(snapshots_are_of_their_moment),
+		unit_test_with_state(a_name_does_not_become_an_invalid_range),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -4,6 +4,7 @@
 #include "core/state/internal.h"
 
 #include "core/state/queues/push_keys.h"
+#include "tests/unit/state/command_fixture.h"
 #include "tests/unit/state/queue_state_fixture.h"
 #include "tests/unit/state/snapshot_state_fixture.h"
 
@@ -93,6 +94,26 @@ static void a_snapshot_has_the_keys(void **state)
 	wire_buf_fini(&bytes);
 }
 
+static enum status push_to_queue(struct state_fixture *f)
+{
+	ProtobufCBinaryData message = bytes_of("a");
+
+	return SUBMIT(f, QUEUE_PUSH, QueuePush, queue_push, .name = bytes_of("q"), .n_messages = 1,
+		.messages = &message, .once = MESSAGE(PushKey, push_key, .low = 1));
+}
+
+static void a_key_of_a_removed_queue_is_taken_once_more(void **state)
+{
+	struct state_fixture *f = *state;
+
+	assert_ok(push_to_queue(f));
+	remove_queue(f, "q");
+	assert_ok(push_to_queue(f));
+	assert_int_equal(push_to_queue(f), ST_EXISTS);
+	assert_queue(f, "q", "a");
+	assert_int_equal(HASH_COUNT(f->state->push_keys), 1);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -103,6 +124,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(
 			a_full_table_costs_the_busiest_account_its_oldest_key, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_snapshot_has_the_keys, setup, teardown),
+		unit_test_with_state(a_key_of_a_removed_queue_is_taken_once_more),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -2,6 +2,8 @@
  * record_lock_test.c - byte ranges: splitting, joining, replacing and waiting; and locks by flock
  * beside them.
  */
+#include "core/state/locks/local.h"
+#include "tests/unit/state/command_fixture.h"
 #include "tests/unit/state/state_fixture.h"
 
 static const struct who A = {1, 1}, B = {2, 1}, C = {3, 1}, D = {4, 1};
@@ -444,6 +446,44 @@ static void a_session_has_a_limit_that_an_unlock_keeps_too(void **state)
 	fixture_free(f);
 }
 
+static void a_test_names_the_flock_behind_shared_ranges(void **state)
+{
+	struct state_fixture *f = *state;
+
+	acquire_range(f, A, "x", SH, R(0, 9));
+	acquire(f, B, "x", SH);
+	assert_ptr_equal(
+		state_record_conflict(lock_named(f, "x"), f->nodes[3].session, 1, R(20, 29), false),
+		claim_of(f, B));
+}
+
+static void a_lock_of_an_unknown_kind_is_refused(void **state)
+{
+	struct state_fixture *f = *state;
+
+	assert_int_equal(SUBMIT(f, LOCK_ACQUIRE, LockAcquire, lock_acquire, bytes_of("x"), 1,
+				 .kind = WIRE__LOCK_KIND__NAME + 1),
+		ST_DENIED);
+	assert_null(lock_named(f, "x"));
+}
+
+#define RANGE_REQUEST(...)                                                                         \
+	MESSAGE(LockAcquire, lock_acquire, bytes_of("x"), .kind = WIRE__LOCK_KIND__RECORD,         \
+		__VA_ARGS__)
+
+static void under_a_delegation_only_a_conflicting_range_waits(void **state)
+{
+	struct state *s = local_new(NULL, NULL, 1);
+	uint32_t count = 0;
+
+	assert_ok(local_acquire(s, RANGE_REQUEST(.owner = 1, .end = 9), 2, &count, 0).status);
+	assert_true(local_waits(s, RANGE_REQUEST(.owner = 2, .start = 9, .end = 19)));
+	assert_false(local_waits(s, RANGE_REQUEST(.owner = 2, .start = 10, .end = 19)));
+	assert_false(local_waits(s, RANGE_REQUEST(.owner = 2, .end = 9, .test = true)));
+	assert_false(local_waits(s, RANGE_REQUEST(.owner = 1, .end = 19)));
+	state_free(s);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -471,6 +511,9 @@ int main(void)
 		unit_test_with_state(the_value_is_for_who_holds_all_of_it_exclusively),
 		cmocka_unit_test(a_lock_with_ranges_has_a_limit_of_claims),
 		cmocka_unit_test(a_session_has_a_limit_that_an_unlock_keeps_too),
+		unit_test_with_state(a_test_names_the_flock_behind_shared_ranges),
+		unit_test_with_state(a_lock_of_an_unknown_kind_is_refused),
+		cmocka_unit_test(under_a_delegation_only_a_conflicting_range_waits),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -180,6 +180,58 @@ static void inconsistent_ranges_are_refused(void **state)
 	}
 }
 
+static void dead_letters_that_go_together_are_all_removed(void **state)
+{
+	struct state_fixture *f = *state;
+	const uint64_t older = push_one(f, "q", "older done");
+	const uint64_t newer = push_dead(f);
+
+	fails(f, "q", older, 1);
+	ack(f, "q", older + 1);
+	remove_queue(f, "q@dead");
+	assert_fate(f, older, QUEUE_FATE_REMOVED);
+	assert_fate(f, older + 1, QUEUE_FATE_DONE);
+	assert_fate(f, newer, QUEUE_FATE_REMOVED);
+}
+
+static void dead_letters_without_their_queue_can_be_removed(void **state)
+{
+	struct state_fixture *f = *state;
+	const uint64_t id = push_dead(f);
+
+	queue_remove(f->state, queue_find(f->state, "q", 1)); /* as an older release has done */
+	move(f, "q@dead", id, false);
+	assert_queue(f, "q@dead", "");
+	assert_queue(f, "q", "-");
+}
+
+static void a_message_that_is_gone_is_not_removed_again(void **state)
+{
+	struct state_fixture *f = *state;
+	const uint64_t first = push_one(f, "q", "a b c");
+
+	ack(f, "q", first + 1);
+	assert_false(message_remove(f->state, queue_find(f->state, "q", 1), first + 1));
+	assert_queue(f, "q", "a c");
+}
+
+/* The old cluster may have pushed jobs there, after its backup was taken. */
+static void ids_of_entries_that_a_restore_skips_do_not_count_as_done(void **state)
+{
+	struct state_fixture *f = *state;
+	const uint64_t before = push_one(f, "q", "before");
+	const uint64_t first = (f->index + 1) << QUEUE_ID_SHIFT;
+	uint64_t after;
+
+	f->index += 100;
+	state_skip_lost(f->state, f->index);
+	after = push_one(f, "q", "after");
+	assert_fate(f, before, QUEUE_FATE_DONE);
+	assert_fate(f, first, QUEUE_FATE_UNKNOWN);
+	assert_fate(f, after - 1, QUEUE_FATE_UNKNOWN);
+	assert_fate(f, after, QUEUE_FATE_DONE);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -191,6 +243,10 @@ int main(void)
 		unit_test_with_state(a_snapshot_of_an_older_release_leaves_earlier_fates_unknown),
 		unit_test_with_state(ids_around_those_of_a_queue_are_unknown),
 		unit_test_with_state(inconsistent_ranges_are_refused),
+		unit_test_with_state(dead_letters_that_go_together_are_all_removed),
+		unit_test_with_state(dead_letters_without_their_queue_can_be_removed),
+		unit_test_with_state(a_message_that_is_gone_is_not_removed_again),
+		unit_test_with_state(ids_of_entries_that_a_restore_skips_do_not_count_as_done),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -3,6 +3,7 @@
  */
 #include "core/state/internal.h"
 
+#include "tests/unit/state/command_fixture.h"
 #include "tests/unit/state/queue_state_fixture.h"
 
 #define DELAY_MS 60000
@@ -186,6 +187,33 @@ static void a_snapshot_for_clients_does_not_count_a_delay_that_ends_meanwhile(vo
 	wire_buf_fini(&meanwhile);
 }
 
+static void a_requeue_of_too_many_ids_moves_none(void **state)
+{
+	struct state_fixture *f = *state;
+	uint64_t ids[CORE_MOVE_MAX + 1] = {fail_to(f, push_job(f, "dead", ""), 1, TO_DEAD)};
+
+	requeue(f, ids, CORE_MOVE_MAX + 1);
+	assert_status(f, ST_TOO_BIG);
+	assert_queue(f, "q", "");
+	requeue(f, ids, CORE_MOVE_MAX);
+	assert_queue(f, "q", "dead");
+}
+
+/* Only callers of older releases leave out `keep`. */
+static void without_keep_a_dead_letter_whose_key_is_taken_is_dropped(void **state)
+{
+	struct state_fixture *f = *state;
+	uint64_t id = fail_to(f, push_job(f, "dead", "key"), 1, TO_DEAD);
+
+	(void)push_job(f, "twin", "key");
+	assert_ok(SUBMIT(f, QUEUE_MOVE, QueueMove, queue_move, serial_of(f, "q"), .requeue = true,
+		.n_ids = 1, .ids = &id));
+	assert_int_equal(f->token, 1 + CORE_MOVE_DROPPED);
+	assert_queue(f, "q", "twin");
+	assert_queue(f, "q@dead", "");
+	assert_int_equal(queue_fate_of(queue_named(f, "q"), id), QUEUE_FATE_REMOVED);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -196,6 +224,8 @@ int main(void)
 		unit_test_with_state(the_end_of_an_earlier_delay_does_not_end_the_next),
 		unit_test_with_state(
 			a_snapshot_for_clients_does_not_count_a_delay_that_ends_meanwhile),
+		unit_test_with_state(a_requeue_of_too_many_ids_moves_none),
+		unit_test_with_state(without_keep_a_dead_letter_whose_key_is_taken_is_dropped),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

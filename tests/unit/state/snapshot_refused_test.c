@@ -2,7 +2,7 @@
  * snapshot_refused_test.c - invalid snapshots are refused: cut off, damaged, or of records that
  * contradict each other.
  */
-#include "core/state/scratch.h"
+#include "tests/unit/state/records_fixture.h"
 #include "tests/unit/state/snapshot_state_fixture.h"
 
 /* --- damaged bytes ------------------------------------------------------------------------ */
@@ -112,48 +112,7 @@ static void record_above_the_limit_is_refused_at_its_header(void **state)
 
 /* --- records that contradict each other --------------------------------------------------- */
 
-enum {
-	RECORDS_MAX = 24
-};
-
 /* take_small() as records: header, 4 members, 4 sessions, x, y, the root of values, end. */
-struct records {
-	Wire__SnapRecord *r[RECORDS_MAX]; /* in `memory`: a change may make them share parts */
-	size_t n;
-	struct scratch memory;
-};
-
-static void unpack_all(const struct wire_buf *from, struct records *to)
-{
-	size_t at = 0;
-
-	to->n = 0;
-	scratch_init(&to->memory);
-	while (at < from->len) {
-		size_t len = from->data[at] | (size_t)from->data[at + 1] << 8;
-
-		assert_true(to->n < RECORDS_MAX);
-		to->r[to->n] =
-			wire__snap_record__unpack(&to->memory.allocator, len, from->data + at + 4);
-		assert_non_null(to->r[to->n]);
-		to->n++;
-		at += 4 + len;
-	}
-}
-
-static void pack_all(const struct records *from, struct wire_buf *to)
-{
-	to->len = 0;
-	for (size_t i = 0; i < from->n; i++) {
-		size_t len = wire__snap_record__get_packed_size(from->r[i]);
-		uint8_t header[4] = {(uint8_t)len, (uint8_t)(len >> 8)};
-
-		wire_buf_append(to, header, sizeof header);
-		(void)wire__snap_record__pack(from->r[i], wire_buf_reserve(to, len));
-		to->len += len;
-	}
-}
-
 enum {
 	HEADER = 0,
 	MEMBER = 1,
@@ -163,14 +122,6 @@ enum {
 	LOCK_Y = 14,
 	END = 16 /* behind the root of the values */
 };
-
-static void swap(struct records *r, size_t a, size_t b)
-{
-	Wire__SnapRecord *t = r->r[a];
-
-	r->r[a] = r->r[b];
-	r->r[b] = t;
-}
 
 static void make_range(Wire__SnapClaim *w, uint64_t start, uint64_t end)
 {
@@ -394,6 +345,16 @@ static void records_that_contradict_each_other_are_refused(void **state)
 	wire_buf_fini(&out);
 }
 
+/* Rounding such a size up would make it small. */
+static void the_memory_of_a_record_refuses_an_impossible_size(void **state)
+{
+	struct scratch memory;
+
+	scratch_init(&memory);
+	assert_null(memory.allocator.alloc(memory.allocator.allocator_data, SIZE_MAX));
+	scratch_fini(&memory);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -403,6 +364,7 @@ int main(void)
 		unit_test_with_state(no_random_damage_does_harm),
 		cmocka_unit_test(record_above_the_limit_is_refused_at_its_header),
 		unit_test_with_state(records_that_contradict_each_other_are_refused),
+		cmocka_unit_test(the_memory_of_a_record_refuses_an_impossible_size),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

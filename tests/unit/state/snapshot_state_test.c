@@ -428,6 +428,20 @@ static void a_snapshot_keeps_the_formats_of_clients(void **state)
 	}
 }
 
+static void a_snapshot_has_the_time_of_the_restore_from_a_backup(void **state)
+{
+	struct state_fixture *f = *state;
+	struct wire_buf bytes = {0};
+	struct state *restored = NULL;
+
+	state_set_restored(f->state, 1234);
+	take(f->state, &bytes);
+	assert_int_equal(restore(bytes.data, bytes.len, &restored), 0);
+	assert_int_equal(state_restored_unix_ms(restored), 1234);
+	state_free(restored);
+	wire_buf_fini(&bytes);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -443,6 +457,7 @@ int main(void)
 		cmocka_unit_test(a_snapshot_keeps_the_formats_of_clients),
 		unit_test_with_state(digest_tells_states_apart),
 		unit_test_with_state(state_check_notices_what_must_not_be),
+		unit_test_with_state(a_snapshot_has_the_time_of_the_restore_from_a_backup),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -4,6 +4,8 @@
 #include "tests/unit/state/snapshot_state_fixture.h"
 
 #include "core/state/access.h"
+#include "core/state/token_preview.h"
+#include "tests/unit/state/command_fixture.h"
 
 static enum status send_token(
 	struct state_fixture *f, struct core_token token, uint32_t format, bool replaces)
@@ -237,6 +239,65 @@ static void an_http_token_knows_its_latest_predecessors(void **state)
 	assert_names(f->state, "");
 }
 
+static void an_invalid_token_replaces_none(void **state)
+{
+	struct state_fixture *f = *state;
+
+	assert_ok(add(f, 1, "ci"));
+	assert_int_equal(replace(f, 0, "ci"), ST_DENIED);
+	assert_names(f->state, "ci");
+}
+
+static void old_tokens_stay_if_their_successor_has_expired(void **state)
+{
+	struct state_fixture *f = *state;
+	char name[] = "ci";
+
+	assert_ok(add(f, 1, "ci"));
+	assert_ok(replace(f, 2, "ci", .expires_unix_ms = f->unix_ms + 1000));
+	f->unix_ms += 2000;
+	assert_int_equal(SUBMIT(f, TOKEN_REVOKE, TokenRevoke, token_revoke, name, true), ST_DENIED);
+	assert_non_null(state_token(f->state, 1));
+}
+
+static void the_version_of_the_tokens_changes_only_with_them(void **state)
+{
+	struct state_fixture *f = *state;
+
+	assert_ok(add(f, 1, "ci"));
+	assert_int_equal(add(f, 1, "ci"), ST_EXISTS);
+	assert_int_equal(state_tokens_version(f->state), f->index - 1);
+	assert_ok(revoke_token(f, "ci"));
+	assert_int_equal(state_tokens_version(f->state), f->index);
+}
+
+static void a_preview_follows_the_commands_on_tokens_and_no_others(void **state)
+{
+	struct state_fixture *f = *state;
+	struct wire_buf log = {0};
+	struct state *preview;
+	uint32_t len;
+
+	assert_ok(add(f, 1, "stays"));
+	assert_ok(add(f, 2, "goes"));
+	preview = token_preview_new(f->state);
+	f->log = &log;
+	assert_ok(revoke_token(f, "goes"));
+	acquire(f, ann, "x", EX);
+	assert_ok(add(f, 3, "comes"));
+	f->log = NULL;
+	assert_names(preview, "stays goes");
+	for (size_t at = 0; at < log.len; at += sizeof len + len) {
+		memcpy(&len, log.data + at, sizeof len);
+		token_preview_apply(preview, log.data + at + sizeof len, len);
+	}
+	token_preview_apply(preview, "\xff", 1);
+	assert_names(preview, "stays comes");
+	assert_int_equal(state_n_locks(preview), 0);
+	state_free(preview);
+	wire_buf_fini(&log);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -249,6 +310,10 @@ int main(void)
 		unit_test_with_state(a_client_token_inherits_limits_and_scope),
 		unit_test_with_state(an_http_token_knows_its_latest_predecessors),
 		cmocka_unit_test(only_members_change_tokens),
+		unit_test_with_state(an_invalid_token_replaces_none),
+		unit_test_with_state(old_tokens_stay_if_their_successor_has_expired),
+		unit_test_with_state(the_version_of_the_tokens_changes_only_with_them),
+		unit_test_with_state(a_preview_follows_the_commands_on_tokens_and_no_others),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

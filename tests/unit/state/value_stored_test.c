@@ -2,6 +2,7 @@
  * value_stored_test.c - values whose bytes are in the store: what the state keeps of them, and what
  * it reports.
  */
+#include "tests/unit/state/command_fixture.h"
 #include "tests/unit/state/history_fixture.h"
 
 #define THINGS_MAX 4096
@@ -274,6 +275,58 @@ static void a_history_keeps_the_parts_of_its_entries(void **state)
 	state_set_hooks(f->state, hooks_of(f));
 }
 
+static void zeros_and_bytes_replace_whole_parts_in_the_store(void **state)
+{
+	struct state_fixture *f = *state;
+	CLEANUP(freep) struct told *t = listen_to(f);
+	const uint64_t last = 2 * (uint64_t)CORE_DATA_PIECE;
+	Wire__ValueBytes *bytes[] = {
+		MESSAGE(ValueBytes, value_bytes, CORE_DATA_PIECE, .zeros = CORE_DATA_PIECE),
+		MESSAGE(ValueBytes, value_bytes, last, bytes_of("tail"))};
+	const struct value *v;
+	char read[6];
+
+	create(f, "x");
+	v = value_at(f, "x");
+	write_stored(f, t, 1, v->file, 0, last + 4, last + 4, ALL);
+	assert_ok(SUBMIT(f, VALUE_WRITE, ValueWrite, value_write, v->file, .begin = true,
+		.size = last + 4, .n_bytes = 2, .bytes = bytes, .end = true,
+		.revision = v->revision + 1, .upon = v->revision));
+	assert_true(data_piece_is_away(v->data, 0, &(struct data_place){0}));
+	assert_int_equal(v->data->n_away, 1);
+	assert_int_equal(core_data_read(v->data, last - 2, read, sizeof read), sizeof read);
+	assert_memory_equal(read, "\0\0tail", sizeof read);
+	assert_told(t);
+}
+
+/* Put app/x into the store, always with the same size, version and time. Returns the number of
+ * entries that its history gets. */
+static uint64_t write_unannounced(struct state_fixture *f, uint64_t thing)
+{
+	const uint64_t entries = history_at(f, "app")->entries.n;
+	const struct value *v = value_at(f, "app/x");
+	Wire__ValueBytes *bytes = MESSAGE(ValueBytes, value_bytes, .stored = 10);
+	Wire__Command *cmd = COMMAND(VALUE_WRITE, ValueWrite, value_write, v->file, .begin = true,
+		.size = 10, .n_bytes = 1, .bytes = &bytes, .end = true, .version = 1,
+		.attr = MESSAGE(ValueAttr, value_attr, .mtime_ns = 1), .revision = v->revision + 1);
+
+	cmd->stored = thing;
+	assert_ok(submit(f, cmd));
+	return history_at(f, "app")->entries.n - entries;
+}
+
+static void a_history_notices_other_parts_behind_the_same_version(void **state)
+{
+	struct state_fixture *f = *state;
+
+	make_dir(f, "app");
+	create(f, "app/x");
+	KEEP(f, "app", .keep_ms = HOUR_MS);
+	assert_int_equal(write_unannounced(f, 1), 1);
+	assert_int_equal(write_unannounced(f, 2), 1);
+	assert_int_equal(write_unannounced(f, 2), 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -282,6 +335,8 @@ int main(void)
 		unit_test_with_state(what_was_cut_off_does_not_come_back),
 		unit_test_with_state(whatever_is_written_nothing_is_forgotten_in_the_store),
 		unit_test_with_state(a_history_keeps_the_parts_of_its_entries),
+		unit_test_with_state(zeros_and_bytes_replace_whole_parts_in_the_store),
+		unit_test_with_state(a_history_notices_other_parts_behind_the_same_version),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,6 +1,7 @@
 /*
  * value_test.c - the effects of commands on the tree of values.
  */
+#include "tests/unit/state/command_fixture.h"
 #include "tests/unit/state/value_state_fixture.h"
 
 /* --- names -------------------------------------------------------------------------------- */
@@ -356,6 +357,63 @@ static void a_full_store_takes_no_new_names(void **state)
 	assert_status(f, ST_OK);
 }
 
+static void a_link_needs_room(void **state)
+{
+	struct state_fixture *f = *state;
+
+	create(f, "x");
+	assert_int_equal(SUBMIT(f, VALUE_LINK, ValueLink, value_link, value_at(f, "x")->file,
+				 CORE_CACHE_ROOT, bytes_of("y"), .quota = 1),
+		ST_NO_SPACE);
+	assert_string_equal(listing(f, CORE_CACHE_ROOT), "x");
+}
+
+static void a_directory_that_is_gone_takes_no_attributes(void **state)
+{
+	struct state_fixture *f = *state;
+	uint64_t file;
+
+	make_dir(f, "d");
+	file = value_at(f, "d")->file;
+	remove_at(f, "d", true, false);
+	assert_int_equal(
+		SUBMIT(f, VALUE_SET_ATTR, ValueSetAttr, value_set_attr, file, CORE_SET_MODE),
+		ST_NOT_FOUND);
+}
+
+/* A sweep of the store that missed a value would delete its bytes. */
+static void a_walk_goes_on_behind_its_value_even_if_that_is_gone(void **state)
+{
+	struct state_fixture *f = *state;
+	uint64_t file;
+
+	create(f, "a");
+	create(f, "b");
+	create(f, "c");
+	file = value_at(f, "b")->file;
+	assert_ptr_equal(state_values_after(f->state, file), value_at(f, "c"));
+	remove_at(f, "b", false, false);
+	assert_ptr_equal(state_values_after(f->state, file), value_at(f, "c"));
+	assert_null(state_values_after(f->state, value_at(f, "c")->file));
+}
+
+static void the_restore_of_a_backup_drops_only_ephemeral_values(void **state)
+{
+	static const char *const names[] = {"a", "b"};
+	struct state_fixture *f = *state;
+
+	create(f, "stays");
+	for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
+		assert_ok(SUBMIT(f, VALUE_CREATE, ValueCreate, value_create, CORE_CACHE_ROOT,
+			bytes_of(names[i]),
+			.attr = MESSAGE(
+				ValueAttr, value_attr, .maker_session = f->nodes[1].session)));
+	}
+	state_drop_ephemeral(f->state);
+	state_check(f->state);
+	assert_string_equal(listing(f, CORE_CACHE_ROOT), "stays");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -375,6 +433,10 @@ int main(void)
 		unit_test_with_state(a_hidden_value_goes_with_its_session_unless_it_is_written),
 		unit_test_with_state(what_has_expired_can_be_removed_as_such),
 		unit_test_with_state(a_full_store_takes_no_new_names),
+		unit_test_with_state(a_link_needs_room),
+		unit_test_with_state(a_directory_that_is_gone_takes_no_attributes),
+		unit_test_with_state(a_walk_goes_on_behind_its_value_even_if_that_is_gone),
+		unit_test_with_state(the_restore_of_a_backup_drops_only_ephemeral_values),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
