@@ -98,6 +98,7 @@ static void impossible_changes_are_refused(void **state)
 	assert_int_equal(change(f, 1, RAFT_PROMOTE, 9), -ENOENT);
 	assert_int_equal(change(f, 1, RAFT_REMOVE, 9), -ENOENT);
 	assert_int_equal(change(f, 1, RAFT_DEMOTE, 9), -ENOENT);
+	assert_int_equal(change(f, 1, (enum raft_change)99, 2), -EINVAL);
 	assert_int_equal(raft_last_index(raft_of(f, 1)), 1);
 }
 
