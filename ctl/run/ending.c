@@ -38,6 +38,7 @@ struct ending_signals ending_step(
 		{limits->max_time_ms, RUN_MAX_TIME, now_ms + KILL_AFTER_MS},
 		{limits->grace_ms, RUN_STOPPED, now_ms + KILL_AFTER_MS},
 		{limits->orphaned ? 0 : LEASE_NEVER, RUN_KILLED, now_ms + KILLED_AFTER_MS},
+		{limits->left_processes ? 0 : LEASE_NEVER, RUN_EXITED, now_ms + KILL_AFTER_MS},
 	};
 	struct ending_signals due = {.next_ms = LEASE_NEVER};
 

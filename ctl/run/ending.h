@@ -34,7 +34,8 @@ struct ending_limits {
 	struct lease_deadlines hold;
 	uint64_t max_time_ms;
 	uint64_t grace_ms;
-	bool orphaned; /* coordctl was killed */
+	bool orphaned;       /* coordctl was killed */
+	bool left_processes; /* see struct run_end */
 };
 
 struct ending_signals {

@@ -17,7 +17,8 @@
  *   KILLING ------------- no descendant is left ---------------------------+
  *
  * The deadlines are those of the lease and of the queue's timeout (hold.h), --max-time, the end of
- * --grace, and the death of coordctl. ending.c turns them into signals.
+ * --grace, the death of coordctl, and that of the command by a signal that was no request to stop.
+ * ending.c turns them into signals.
  *
  * Always true:
  *   - output counts as whole only if its pipe has come to its end;
@@ -80,6 +81,7 @@ struct keeper {
 	uint64_t grace_ms;
 	struct witness witness;
 	struct arrival arrivals[NSIG];
+	sigset_t forwarded; /* the signals that were passed on, and were no request to stop */
 };
 
 /* --- sending signals ------------------------------------------------------------------- */
@@ -195,7 +197,10 @@ static void pass_on(struct keeper *k, int sig)
 	witnessed = seen_ms != 0 && seen_ms + WITNESS_VALID_MS > a.due_ms;
 	if (signal_stops(sig)) {
 		pass_on_stop(k, sig, witnessed, a.direct);
-	} else if (sig == SIGHUP) { /* --forward-hup */
+		return;
+	}
+	(void)sigaddset(&k->forwarded, sig); /* the number is valid */
+	if (sig == SIGHUP) {                 /* --forward-hup */
 		if (!witnessed && k->command != 0) {
 			(void)kill(k->command, sig); /* fails for a command of another user */
 		}
@@ -297,7 +302,10 @@ static void wind_up(struct keeper *k)
 	witness_dismiss(&k->witness);
 	notice_keyboard(k);
 	reap(k);
-	if (k->ending.state == RUNNING || k->childless) {
+	if (k->ending.state == RUNNING && !k->childless &&
+		sigismember(&k->forwarded, k->end->status - 128) == 1) {
+		k->end->left_processes = true; /* enforce() ends them */
+	} else if (k->ending.state == RUNNING || k->childless) {
 		k->ending.state = ENDED;
 	} else if (k->ending.state == STOPPING && !k->ending.got_term && !k->deaf_told) {
 		/* A shell starts background processes with SIGINT ignored, and nohup(1) with
@@ -317,7 +325,8 @@ static uint64_t enforce(struct keeper *k)
 	const struct lease_deadlines hold = k->setup->run->hold != NULL
 						    ? lease_deadlines(&k->setup->job.lease)
 						    : (struct lease_deadlines){never, never};
-	const struct ending_limits limits = {hold, k->max_time_ms, k->grace_ms, k->orphaned};
+	const struct ending_limits limits = {
+		hold, k->max_time_ms, k->grace_ms, k->orphaned, k->end->left_processes};
 	const struct ending_signals due = ending_step(&k->ending, &limits, ctl_now_ms());
 
 	k->end->outcome = k->ending.outcome;
@@ -508,6 +517,7 @@ static bool keep(struct keeper_setup *setup, int timer)
 		.grace_ms = LEASE_NEVER,
 		.ending.kill_ms = LEASE_NEVER};
 
+	(void)sigemptyset(&k.forwarded); /* cannot fail */
 	start(&k);
 	supervise(&k);
 	drain_output(&k);

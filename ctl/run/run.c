@@ -13,6 +13,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/format.h"
 #include "ctl/ctl.h"
 #include "ctl/run/keeper.h"
 #include "ctl/run/series.h"
@@ -82,18 +83,29 @@ static bool reap(const struct run *run, pid_t keeper)
 	return ended;
 }
 
-/* The keeper does not print this, because standard error may block. A closed pipe must not end
+/* The keeper does not print these, because standard error may block. A closed pipe must not end
  * coordctl, and with it the command. */
-static void advise_forward_hup(void)
+static void advise(const char *text)
 {
 	const sighandler_t before = signal(SIGPIPE, SIG_IGN);
 
-	(void)fputs(
-		"coordctl: warning: the command still runs after SIGHUP, which asks coordctl and "
-		"all processes of the command to stop. To reload the command by SIGHUP, start "
-		"coordctl with --forward-hup\n",
-		stderr);
+	(void)fprintf(stderr, "coordctl: warning: %s\n", text);
 	(void)signal(SIGPIPE, before);
+}
+
+static void advise_forward_hup(void)
+{
+	advise("the command still runs after SIGHUP, which asks coordctl and all processes of the "
+	       "command to stop. To reload the command by SIGHUP, start coordctl with "
+	       "--forward-hup");
+}
+
+static void advise_exec(int sig)
+{
+	advise(FORMAT(256,
+		"SIG%s has killed the command, so its other processes were ended too. If the "
+		"command is a script, let it start its server with exec",
+		sigabbrev_np(sig)));
 }
 
 /* Wait until the keeper has ended, or waits for another command. Returns the last signal that has
@@ -252,6 +264,9 @@ static struct run_end run_with_keeper(struct keeper_setup *s, struct run_series 
 		stand_in(s);
 	}
 	end = s->report->command.end;
+	if (end.left_processes) {
+		advise_exec(end.status - 128);
+	}
 	end.stop_signal = stop_signal != 0 ? stop_signal : end.stop_signal;
 	if (s->report->progress != KEEPER_WAITS) {
 		forget_keeper(series);

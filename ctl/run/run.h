@@ -48,6 +48,9 @@ struct run_end {
 	int stop_signal; /* a signal has asked coordctl to end; 0: none */
 	char killer[16]; /* what has killed the command, such as "SIGSEGV"; empty: nothing known */
 	bool unsettled;  /* run_hold.settle has failed */
+	/* A signal that coordctl has only passed on has killed the command, but not all its
+	 * processes. These were ended. */
+	bool left_processes;
 };
 
 struct run_hold {

@@ -95,6 +95,27 @@ a_standby_ignores_a_forwarded_hup() {
 	lines_are reloads HUP
 }
 
+# The script lacks `exec`, so the signal kills it and not its server. The server takes its time to end.
+a_command_that_dies_of_a_forwarded_signal_takes_its_server_along() {
+	local sig standby
+	for sig in HUP USR1 USR2; do
+		in_new_dir
+		echo 'trap "" HUP USR1 USR2; trap "touch asked" TERM; echo $$ >pid; until [ -e go ]; do sleep 0.05; done' >server
+		coordctl lock run --forward-hup wrapped -- sh -c 'sh server 2>/dev/null; true' 2>said &
+		runner=$!
+		has_begun
+		coordctl lock run wrapped -- sh -c '! kill -0 "$(cat pid)"' &
+		standby=$!
+		wait_until 10 waiters_are 1 wrapped 1
+		kill "-$sig" "$runner"
+		wait_until 10 test -e asked
+		touch go
+		wait "$standby"
+		expect_status $((128 + $(kill -l "$sig"))) wait "$runner"
+		grep "SIG$sig has killed the command.* with exec" said
+	done
+}
+
 a_command_that_outlives_a_hup_is_told_the_option() {
 	serve lock run unreloaded
 	has_begun
@@ -288,6 +309,7 @@ run_cases \
 	a_signal_for_coordctl_and_its_keeper_is_passed_on \
 	a_forwarded_hup_reaches_only_the_command \
 	a_standby_ignores_a_forwarded_hup \
+	a_command_that_dies_of_a_forwarded_signal_takes_its_server_along \
 	a_command_that_outlives_a_hup_is_told_the_option \
 	a_killed_coordctl_takes_all_along \
 	a_killed_keeper_takes_all_along \
