@@ -120,6 +120,7 @@ core_sources = files(
   'node/view.c',
   'queues/ack.c',
   'queues/batch.c',
+  'queues/confirm.c',
   'queues/count.c',
   'queues/delivery.c',
   'queues/ended.c',

@@ -102,6 +102,7 @@ fs_sources = files(
   'proc/syscall.c',
   'proc/task.c',
   'proc/timed_call.c',
+  'queues/ack.c',
   'queues/burst.c',
   'queues/change.c',
   'queues/closer.c',

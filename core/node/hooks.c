@@ -19,7 +19,7 @@ static void on_result(void *ctx, uint64_t incarnation, uint64_t seq, enum status
 	lease_result(n, incarnation);
 	commands_result(n, incarnation, seq, st, token);
 	if (n->lease.session != 0 && incarnation == n->lease.incarnation) {
-		queues_result(n, seq);
+		queues_result(n, seq, st);
 		locks_applied(n, submit_applied(n, seq), seq, st, token);
 	}
 }

@@ -2,8 +2,8 @@
  * ack.c - acknowledged messages, until the log has removed them from their queue.
  *
  * Each queue has one command with acks under way at a time. The next one takes all acks that came
- * meanwhile: a reader may be done with thousands of messages during one commit. Unless pushers may
- * wait for room, acks are not urgent: they are sent with the next urgent command, or at the
+ * meanwhile: a reader may be done with thousands of messages during one commit. Unless somebody may
+ * wait for them, acks are not urgent: they are sent with the next urgent command, or at the
  * leader's next tick.
  *
  * An ack is submitted only when main memory has all changes of values that this node made before
@@ -71,12 +71,13 @@ void acks_decided(struct node *n, uint64_t queue)
 }
 
 /* Pushers may wait for room in a queue with a limit, and a key is free only when the log has the
- * ack. */
+ * ack. A caller may wait for it too. */
 static bool is_urgent(const struct node *n, uint64_t queue)
 {
 	const struct queue *q = state_queue_of_serial(n->state, queue);
 
-	return q != NULL && (q->attr.max_depth != 0 || q->n_keys != 0);
+	return n->queues->confirmations != NULL ||
+	       (q != NULL && (q->attr.max_depth != 0 || q->n_keys != 0));
 }
 
 static bool waits(struct node *n, const struct core_pop *p)

@@ -6,6 +6,7 @@
  *   pop*.c      the consumer's side: pops of this node's front-ends; pop.h lists the files
  *   batch.c     pops that are joined to a first one, and end with it
  *   ack.c       acknowledged messages, until the log has removed them
+ *   confirm.c   acks whose callers wait for the log
  *   owner.c     the owner's side: decides which consumer gets which message
  *   delivery.c  the owner's records of waiting consumers and of messages in flight
  *   timers.c    the owner ends the delays of messages
@@ -174,6 +175,7 @@ struct core_pop {
 	struct core_pop *joined;       /* borrowed: the next pop of its batch, or NULL */
 	uint64_t first;                /* number of the first pop of its batch; 0: none */
 	struct core_withheld *withheld; /* borrowed, or NULL: see core_pop_note_withheld() */
+	struct core_confirmation *confirmation; /* borrowed: waits for the ack; or NULL */
 	uint32_t attempt;
 	struct store_fetch *fetch; /* GIVEN: fetches the message's bytes; else NULL */
 	uint8_t *bytes;            /* owned: from the store; NULL: the state has them */
@@ -426,6 +428,7 @@ struct queues {
 	size_t n_returns;
 	size_t returns_cap;
 	struct lost_runs lost_runs;
+	struct core_confirmation *confirmations; /* utlist; owned */
 
 	struct owned_queue *owned; /* uthash; owned */
 	struct owned_queue *dirty;
@@ -513,6 +516,17 @@ void acks_decided(struct node *n, uint64_t queue);
 bool acks_are_piled_up(const struct node *n);
 void acks_tick(struct node *n);
 void acks_turn(struct node *n);
+
+/* confirm.c */
+/* Does nothing if nobody waits for the pop's ack. */
+void confirmation_decide(const struct core_pop *p, enum status st);
+void confirmations_failed(struct node *n, const struct queue_event *e);
+void confirmations_restored(struct node *n);
+void confirmations_tick(struct node *n);
+bool confirmations_answer(struct node *n);
+void confirmations_fini(struct node *n);
+
+/* ack.c: messages that are leaving */
 /* Count the pop's message in queues->leaving, or stop that. Repeated calls change nothing. */
 void leaving_begin(struct node *n, struct core_pop *p);
 void leaving_end(struct node *n, struct core_pop *p);

@@ -95,6 +95,7 @@ void pop_set_finished(struct node *n, struct core_pop *p, struct finished_job *j
 /* The caller has taken the pop off queues->pops, or the `pops` of its queue_ending. */
 void pop_free(struct node *n, struct core_pop *p)
 {
+	confirmation_decide(p, ST_LOST);
 	detach(n, p);
 	forget_bytes(n, p);
 	pop_unnumber(n, p);

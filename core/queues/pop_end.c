@@ -47,7 +47,7 @@ static void ended(struct node *n, struct queue_ending *e)
 /* Commands are applied in order, so this is the oldest one or none. Report a message as missing
  * only if this node's command has ended its delivery. Otherwise, it may have been acknowledged, and
  * its bytes dropped, before this node looked for them. */
-void queues_result(struct node *n, uint64_t seq)
+void queues_result(struct node *n, uint64_t seq, enum status st)
 {
 	struct queue_ending *e = n->queues->endings;
 	const struct core_pop *p;
@@ -56,6 +56,9 @@ void queues_result(struct node *n, uint64_t seq)
 		return;
 	}
 	DL_FOREACH (e->pops, p) {
+		if (p->state == POP_ENDING && st == ST_OK) {
+			confirmation_decide(p, ST_OK);
+		}
 		if (p->missing && p->failed_at == state_index(n->state)) {
 			TRACE(&n->o.raft.trace, TRACE_ERROR, "store.missing",
 				"queue=%" PRIu64 " id=%" PRIu64 " attempt=%" PRIu32, p->queue,

@@ -25,6 +25,7 @@ void queues_event(struct node *n, const struct queue_event *e)
 		pops_queue_removed(n, e->queue->serial);
 	} else if (e->kind == QUEUE_FAILED) {
 		pops_failed(n, e);
+		confirmations_failed(n, e);
 	} else if (e->kind == QUEUE_LEFT && n->o.client) {
 		pops_removed(n, e);
 	} else if (e->kind == QUEUE_CHANGED && e->n > 0 && !n->o.client) {
@@ -89,6 +90,7 @@ void queues_restored(struct node *n)
 	sweep_stop(n);
 	queue_ops_room(n);
 	pops_restored(n);
+	confirmations_restored(n);
 	core_watches_wake_all(&n->queues->watches);
 	timers_forget_all(n);
 	if (state_epoch(n->state) == n->queues->epoch) {
@@ -148,6 +150,7 @@ void queues_tick(struct node *n)
 	pops_tick(n);
 	lost_runs_tick(n);
 	acks_tick(n);
+	confirmations_tick(n);
 	owner_tick(n);
 	timers_tick(n);
 	sync_tick(n);
@@ -180,6 +183,7 @@ bool queues_answer(struct node *n)
 	any = counts_answer(n) || any;
 	any = looks_answer(n) || any;
 	any = forwards_answer(n) || any;
+	any = confirmations_answer(n) || any;
 	return pops_answer(n) || any;
 }
 
@@ -198,6 +202,7 @@ void queues_fini(struct node *n)
 	owner_forget_all(n);
 	timers_forget_all(n);
 	pops_fini(n);
+	confirmations_fini(n);
 	queue_ops_fini(n);
 	counts_fini(n);
 	looks_fini(n);

@@ -26,7 +26,7 @@ void queues_session_lost(struct node *n);
  * them fail when they are acknowledged. */
 void queues_write_lost(struct node *n);
 /* A command of the present session was applied. */
-void queues_result(struct node *n, uint64_t seq);
+void queues_result(struct node *n, uint64_t seq, enum status st);
 /* A damaged chunk of this queue is readable again. */
 void queues_repaired(struct node *n, uint64_t queue);
 void queues_restored(struct node *n);

@@ -357,6 +357,13 @@ const struct log_row log_rows[] = {
 		"a last line without a newline was pushed after whole lines. It may be half a job",
 		"make the program end each line with a newline. To drop such lines, run `coordctl "
 		"queue set --whole-lines yes NAME`"},
+	{"queue.not_acknowledged", "warning",
+		"a program has read from NAME@ack while its last job was not acknowledged. The "
+		"read has failed with EBUSY, and has taken nothing",
+		"call fsync on the descriptor when a job is done, or set user.coordfs.nack. Open "
+		"the queue once for each job that runs at a time, and do not read it with a "
+		"library that reads ahead",
+		.see = "reference/languages.md"},
 	{"queue.reader_failed", "warning",
 		"a program has failed or was killed after it took several messages in quick "
 		"succession. They count as done, but if it reads ahead into a buffer, some jobs "

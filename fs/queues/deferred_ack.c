@@ -15,7 +15,6 @@
 /* Time from close(2) to the end of a process whose exit handlers clean up. Only the acknowledgement
  * is delayed. Arbitrary; coordfs(5) states it. */
 #define EXIT_MS 5000
-#define WARN_EVERY_MS 60000 /* arbitrary */
 
 struct queue_deferred_ack {
 	struct fs *fs;
@@ -59,7 +58,7 @@ static void warn_of_lost_status(const struct queue_deferred_ack *a)
 	}
 	guess_count(GUESS_DONE_WITHOUT_STATUS);
 	if (uv_now(fs->loop) >= fs->queue_state->warn_ms) {
-		fs->queue_state->warn_ms = uv_now(fs->loop) + WARN_EVERY_MS;
+		fs->queue_state->warn_ms = uv_now(fs->loop) + QUEUE_WARN_EVERY_MS;
 		TRACE(&fs->o.trace, TRACE_WARN, "queue.exit_status_lost",
 			"message=%" PRIu64 " pid=%" PRIu32
 			" text=\"the job counts as done although its worker may have failed: see "

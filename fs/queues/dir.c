@@ -24,7 +24,9 @@ static const struct {
 } views[] = {
 	{"@peek", QUEUE_PEEK, true},
 	{"@batch@drain", QUEUE_BATCH_DRAIN, true},
+	{"@ack@drain", QUEUE_ACK_DRAIN, true},
 	{"@drain", QUEUE_DRAIN, true},
+	{"@ack", QUEUE_ACK, true},
 	{"@batch", QUEUE_BATCH, true},
 	{"@taken", QUEUE_TAKEN, false},
 	{"@delayed", QUEUE_DELAYED, false},

@@ -47,7 +47,7 @@ struct queue_handle *queue_handle_new(struct fs *fs, struct queue_inode *q, int 
 	h->pace = 1;
 	/* Reading dead letters ends when there are no more, as people want to see what there is. */
 	h->drains = q->key.view == QUEUE_DRAIN || q->key.view == QUEUE_BATCH_DRAIN ||
-		    strchr(q->name, '@') != NULL;
+		    q->key.view == QUEUE_ACK_DRAIN || strchr(q->name, '@') != NULL;
 	DL_APPEND(q->handles, h);
 	q->looker = 0;
 	queue_inode_used(fs, q);
@@ -58,6 +58,7 @@ void queue_handle_close(struct fs *fs, struct queue_handle *h)
 {
 	struct queue_inode *q = h->inode;
 
+	queue_ack_close(h);
 	queue_poll_close(h);
 	queue_pop_close(h);
 	queue_wait_close(h);
@@ -122,7 +123,7 @@ static void answer_open(struct fs *fs, const struct catch_up_call *call)
 			guess_count(GUESS_TREE_WALKER);
 		}
 		queue_peek_open(h);
-	} else if (h->access != O_WRONLY) {
+	} else if (h->access != O_WRONLY && !queue_needs_ack(h)) {
 		queue_closers_reopen(fs, tid);
 		warn_if_reopened(h);
 	}
@@ -176,8 +177,10 @@ static void file_flush(
 	struct queue_handle *h = queue_handle_of(fi);
 	uint32_t tid = (uint32_t)fuse_req_ctx(req)->pid;
 
-	queue_track_close(h, tid);
-	queue_burst_flush(h, tid);
+	if (!queue_needs_ack(h)) {
+		queue_track_close(h, tid);
+		queue_burst_flush(h, tid);
+	}
 	queue_last_line_flush(h, req);
 }
 
@@ -250,6 +253,7 @@ const struct inode_ops queue_file_ops = {
 	.read = file_read,
 	.write = queue_write,
 	.flush = file_flush,
+	.fsync = queue_fsync,
 	.poll = queue_poll,
 };
 

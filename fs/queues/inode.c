@@ -12,11 +12,21 @@
  * Arbitrary. */
 #define BLOCK_BYTES 65536
 
+/* The numbers of a queue must stay across an upgrade. So they are in groups of this many views, and
+ * a further group has a range of its own. */
+#define VIEWS_IN_GROUP 8
+#define GROUP_SHIFT 49
+_Static_assert(QUEUE_VIEWS_ <= 2 * VIEWS_IN_GROUP, "ST_INO_QUEUES has room for two groups");
+
 uint64_t queue_st_ino(const struct fs *fs, struct queue_inode_key key)
 {
 	const struct kept_st_ino *kept = TABLE_FIND(fs->queue_state->kept_st_inos, key);
 
-	return kept != NULL ? kept->st_ino : ST_INO_QUEUES | (key.queue * QUEUE_VIEWS_ + key.view);
+	if (kept != NULL) {
+		return kept->st_ino;
+	}
+	return ST_INO_QUEUES | (key.view / VIEWS_IN_GROUP) << GROUP_SHIFT |
+	       (key.queue * VIEWS_IN_GROUP + key.view % VIEWS_IN_GROUP);
 }
 
 void queue_inodes_renumber(struct fs *fs)

@@ -21,6 +21,9 @@ static unsigned can_read(struct queue_handle *h, unsigned wanted)
 	if (h->access == O_WRONLY || (wanted != 0 && (wanted & (POLLIN | POLLRDNORM)) == 0)) {
 		return 0;
 	}
+	if (queue_needs_ack(h) && (queue_pop_is_read(h) || h->fsync != NULL)) {
+		return 0; /* the next job is asked for only when this one has ended */
+	}
 	return h->drains || queue_handle_peeks(h) || queue_pop_expect(h) ? POLLIN | POLLRDNORM : 0;
 }
 

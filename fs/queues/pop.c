@@ -29,6 +29,7 @@
 #include "fs/base/status_errno.h"
 #include "fs/base/timeout.h"
 #include "fs/queues/queue.h"
+#include "fs/takeover/saved.h"
 
 /* Limits of the stock: messages, and the time to read them, so that other readers do not wait long
  * for it. Arbitrary; a round trip between nodes takes as long as some ten reads. */
@@ -149,6 +150,10 @@ bool queue_pop_has(const struct queue_handle *h)
 
 bool queue_pop_nack(struct queue_handle *h, uint64_t delay_ms)
 {
+	if (queue_needs_ack(h)) {
+		h->lost = false;
+		save_object(h->fs, h->inode->inode.id, h->id, 0);
+	}
 	if (!queue_pop_has_begun(h)) {
 		return false;
 	}
@@ -156,6 +161,14 @@ bool queue_pop_nack(struct queue_handle *h, uint64_t delay_ms)
 	first_fails(h, delay_ms, queue_track(&h->tracker, DELIVERY_NACK));
 	queue_poke(h); /* return_stock() has returned what poll(2) waits for */
 	return true;
+}
+
+struct core_pop *queue_pop_take(struct queue_handle *h)
+{
+	struct core_pop *pop = h->items->pop;
+
+	item_free(h->items);
+	return pop;
 }
 
 static bool takes_batches(const struct queue_handle *h)
@@ -443,8 +456,8 @@ static bool seeks_back(const struct queue_handle *h, const struct queue_read *r)
 	size_t given = queue_pop_is_read(h) ? h->begun_len : h->text_at;
 	off_t at = r->off - h->begun_off;
 
-	return queue_pop_has_begun(h) && !r->packet && !h->written && r->off > h->read_off &&
-	       at > 0 && at < (off_t)given;
+	return queue_pop_has_begun(h) && !r->packet && !h->written && !queue_needs_ack(h) &&
+	       r->off > h->read_off && at > 0 && at < (off_t)given;
 }
 
 /* Is the text the one that the reader has begun? */
@@ -518,7 +531,9 @@ static void serve(struct queue_handle *h)
 
 	while ((r = h->reads) != NULL) {
 		ASSERT(!queue_pop_has_begun(h) || queue_pop_has(h));
-		if (h->items == NULL) {
+		if (queue_ack_refuses_read(h)) {
+			read_refuse(r, EBUSY);
+		} else if (h->items == NULL) {
 			if (!ask(h, r->wait)) {
 				read_end_of_file(r);
 			}
@@ -676,7 +691,8 @@ void queue_pop_inherit(struct queue_handle *h)
 
 	h->inherited = 0;
 	if (pop == NULL) { /* another reader gets it */
-		h->lost = h->lost || (h->inherited_in_parts && !queue_pop_is_read(h));
+		h->lost = h->lost || queue_needs_ack(h) ||
+			  (h->inherited_in_parts && !queue_pop_is_read(h));
 		(void)queue_track(&h->tracker, DELIVERY_GONE); /* gives no outcome */
 		return;
 	}
@@ -710,8 +726,14 @@ void queue_pop_close(struct queue_handle *h)
 		read_refuse(h->reads, ESHUTDOWN); /* only at the end of the mount */
 	}
 	return_stock(h);
-	outcome = h->fs->closing ? queue_track(&h->tracker, DELIVERY_UNMOUNT)
-				 : queue_track_release(&h->tracker);
+	if (h->fs->closing) {
+		outcome = queue_track(&h->tracker, DELIVERY_UNMOUNT);
+	} else if (queue_needs_ack(h)) {
+		outcome = (struct delivery_outcome){
+			.fate = DELIVERY_FAILED, .reason = "has closed the queue without fsync"};
+	} else {
+		outcome = queue_track_release(&h->tracker);
+	}
 	if (h->items != NULL) {
 		queue_ack_defer(h, h->items->pop, outcome);
 		item_free(h->items);

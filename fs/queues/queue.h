@@ -9,6 +9,7 @@
  *    tail.c    decides whether the text after the last newline is a job; no I/O
  *    last_line.c  close(2) of a written queue: pushes that text
  *    pop.c     read(2) that takes messages
+ *    ack.c     NAME@ack: fsync(2) that ends a job
  *    poll.c    poll(2)
  *    size.c    the size that a reader sees
  *    delivery.c  decides whether a message that was read is done or has failed; no I/O
@@ -36,6 +37,7 @@
 
 #include "include/coordfs/queue.h"
 #include "fs/base/rooms.h"
+#include "fs/base/timeout.h"
 #include "fs/proc/exits.h"
 #include "fs/proc/task.h"
 #include "fs/queues/delivery.h"
@@ -48,6 +50,7 @@
  * So rename(2), chmod(2) and chown(2) of a queue return only when this time has passed since their
  * commit. It must be above the time of a push. */
 #define QUEUE_TRUST_MS 100
+#define QUEUE_WARN_EVERY_MS 60000 /* for a warning that each job would repeat; arbitrary */
 
 enum queue_view {
 	QUEUE_FILE,
@@ -58,6 +61,8 @@ enum queue_view {
 	QUEUE_WAIT,        /* NAME@wait */
 	QUEUE_BATCH,       /* NAME@batch: a read takes as many messages as fit */
 	QUEUE_BATCH_DRAIN, /* NAME@batch@drain */
+	QUEUE_ACK,         /* NAME@ack: a job is done by fsync(2) */
+	QUEUE_ACK_DRAIN,   /* NAME@ack@drain */
 	QUEUE_VIEWS_,
 };
 
@@ -195,6 +200,11 @@ struct queue_handle {
 
 	struct queue_burst burst; /* burst.c */
 
+	/* ack.c */
+	fuse_req_t fsync;                       /* waits for the log; or NULL */
+	struct core_confirmation *confirmation; /* borrowed, while `fsync` waits */
+	struct timeout fsync_timeout;
+
 	/* size.c */
 	bool follows;   /* the reader has sought the end before its first read */
 	bool has_grown; /* and has asked for the size since */
@@ -229,6 +239,7 @@ struct queue_state {
 	struct exits *exits;          /* owned */
 	uv_poll_t exits_poll;         /* of exits_fd(), if there is one */
 	uint64_t warn_ms;             /* uv_now(): the next lost exit status may be logged */
+	uint64_t unacked_warn_ms;     /* likewise, for a read before fsync(2) in NAME@ack */
 	struct queue_handle *stocked; /* utlist; those with messages that were fetched ahead */
 	uv_timer_t stock;             /* runs while `stocked` is not empty */
 	struct taken_queue *taken;    /* uthash by queue */
@@ -392,6 +403,20 @@ bool queue_pop_has_next(const struct queue_handle *h);
 bool queue_pop_expect(struct queue_handle *h);
 /* Gives the message in hand back as failed. false: there is none. */
 bool queue_pop_nack(struct queue_handle *h, uint64_t delay_ms);
+/* Takes the message that was read from the description. The caller must end the pop. */
+struct core_pop *queue_pop_take(struct queue_handle *h);
+
+/* --- ack.c ---------------------------------------------------------------------------------- */
+
+static inline bool queue_needs_ack(const struct queue_handle *h)
+{
+	return h->inode->key.view == QUEUE_ACK || h->inode->key.view == QUEUE_ACK_DRAIN;
+}
+
+/* Must a read fail, because the last job is not acknowledged? Then this logs it. */
+bool queue_ack_refuses_read(struct queue_handle *h);
+void queue_fsync(struct fs *fs, fuse_req_t req, struct inode *inode, struct fuse_file_info *fi);
+void queue_ack_close(struct queue_handle *h);
 
 /* --- poll.c --------------------------------------------------------------------------------- */
 

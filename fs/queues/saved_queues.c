@@ -174,7 +174,8 @@ static void read_message(
 	h->inherited_attempt = w->attempt;
 	h->inherited_in_parts = w->in_parts;
 	h->lost = w->lost || h->inode->key.view == QUEUE_TAKEN ||
-		  (w->message == 0 && w->in_parts && !w->finished);
+		  (w->message == 0 && w->in_parts && !w->finished) ||
+		  (w->message == 0 && queue_needs_ack(h) && delivery->state != DELIVERY_NONE);
 	h->text_at = w->text_at;
 	h->begun_off = w->begun_off;
 	h->begun_len = w->begun_len;

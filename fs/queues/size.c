@@ -83,7 +83,8 @@ void queue_seek_end(struct fs *fs, fuse_req_t req, struct inode *inode, struct f
 	struct stat st;
 
 	queue_inode_stat(fs, h->inode, &st);
-	if (h->access == O_RDONLY && takes(h) && !h->drains && !h->follows && h->begun_len == 0) {
+	if (h->access == O_RDONLY && takes(h) && !h->drains && !h->follows && h->begun_len == 0 &&
+		!queue_needs_ack(h)) {
 		guess_count(GUESS_TAIL_FOLLOWS);
 		h->follows = true;
 		save_object(fs, inode->id, h->id, 0);

@@ -81,7 +81,7 @@ void queue_track_read(struct queue_handle *h, bool to_end)
 {
 	struct queue_tracker *t = &h->tracker;
 
-	if (t->delivery.processes[DELIVERY_READER].pid != h->reader.pid) {
+	if (!queue_needs_ack(h) && t->delivery.processes[DELIVERY_READER].pid != h->reader.pid) {
 		note_reader(h);
 	}
 	t->status_lost_pid = 0;

@@ -71,7 +71,7 @@ static struct queue_handle *reader_of(const struct queue_inode *q)
 	struct queue_handle *h;
 
 	DL_FOREACH (q->handles, h) {
-		if (queue_pop_has_begun(h)) {
+		if (queue_pop_has_begun(h) || (queue_needs_ack(h) && h->lost)) {
 			return h;
 		}
 	}

@@ -550,6 +550,21 @@ void core_pop_ack(struct core *c, struct core_pop *pop);
 /* The same for a single pop. If its queue keeps results, the same command stores this one, which is
  * copied, and cut to CORE_MESSAGE_MAX. */
 void core_pop_ack_with(struct core *c, struct core_pop *pop, const struct core_result *result);
+
+struct core_confirmation;
+
+/*
+ * core_pop_ack() for a single pop, without delay and with an answer.
+ *
+ * ST_OK       the log has ended the message by this ack, after the earlier changes of values
+ * ST_LOST     the delivery has failed, as by the queue's timeout; or that cannot be known
+ * ST_TIMEOUT  nothing is known after `timeo`; the ack may still happen
+ */
+struct core_confirmation *core_pop_confirm(
+	struct core *c, struct core_pop *pop, core_pop_fn *done, void *arg);
+/* The callback will not be called. The ack goes on. */
+void core_confirmation_forget(struct core *c, struct core_confirmation *confirmation);
+
 /* Before core_pop_fail() or core_pop_bury(): say why. The text is cut to CORE_REASON_MAX. */
 void core_pop_set_reason(struct core_pop *pop, struct core_bytes reason);
 /* The same for what the job has written, up to CORE_OUTPUT_MAX. The output is dropped if the store
