@@ -16,7 +16,7 @@
  * may get that one, so it asks again every ARRIVING_MS whether the queue is empty.
  *
  * Reads wait in a list of their description, as several threads may read at once. An interrupt
- * removes a read, and cancels the request for a message if no read is left.
+ * removes a read. Its program may repeat it, so the request for a message stays for a moment.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -552,16 +552,26 @@ static void serve(struct queue_handle *h)
 
 /* --- read(2), poll(2) ----------------------------------------------------------------------- */
 
-/* Cancels a read that has not taken anything. The caller may read again. */
+/* Cancels a read that has not taken anything. Under the timer of a profiler, the caller repeats it
+ * many times within a round trip, so the request goes on. One that may wait for long becomes that
+ * of a poll(2), whose message can go back without being overtaken. */
 static void read_cancel(struct queue_read *r)
 {
 	struct queue_handle *h = r->h;
+	const bool waits = r->wait;
+	struct core_queue_info info;
 
 	read_refuse(r, EINTR);
-	if (h->reads == NULL && (!queue_pop_has(h) || h->batch != NULL)) {
-		return_stock(h);
-		queue_poke(h); /* as in queue_pop_nack() */
+	if (h->reads != NULL || h->items == NULL || queue_pop_has_begun(h)) {
+		return;
 	}
+	if (waits && !h->items->held && h->items->how == CORE_POP_WAITS) {
+		return_stock(h);
+		if (queue_inode_info(h->fs, h->inode, &info)) {
+			ask_one(h, info.queue, CORE_POP_POLLS);
+		}
+	}
+	expect_reader(h, waits && !queue_pop_has(h) ? POLLED_MS : STOCK_MS);
 }
 
 /* Also at the time limit: programs repeat the read. */
