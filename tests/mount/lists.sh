@@ -32,7 +32,7 @@ SANITIZED="flock_basic queue_basic queue_backlog cache_ephemeral inotify_events
 	certificates guard kill_mounted membership never_hang store_cluster"
 
 # The long tests repeat these on client mounts. `tests/run.sh release` repeats all of locks/, queues/, cache/ and programs/.
-ON_CLIENTS="flock_basic queue_basic queue_results cache_durability"
+ON_CLIENTS="flock_basic queue_ack queue_basic queue_results cache_durability"
 
 # Never under the sanitizers: they depend on the time that things take, or they install, measure, or start coordfs as users do or
 # very often.

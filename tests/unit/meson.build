@@ -107,6 +107,7 @@ unit_tests = [
   ['node/problem_table', 'core'],
   ['node/queue_ahead', 'core', [], node_world],
   ['node/queue_check', 'core', [], node_world],
+  ['node/queue_confirm', 'core', [], node_world],
   ['node/queue_finished', 'core', [], node_world],
   ['node/queue_full', 'core', [], node_world],
   ['node/queue_jobs', 'core', [], node_world],

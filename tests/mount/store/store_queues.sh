@@ -11,7 +11,7 @@ if ! command -v redis-server >/dev/null; then
 fi
 export COORDFS_STORE_INLINE=0 # few of their bytes would go to Redis otherwise
 rc=0
-for name in queue_basic queue_failover queue_jobs queue_batches; do
+for name in queue_basic queue_failover queue_jobs queue_batches queue_ack; do
 	COORDFS_STORE=${COORDFS_STORE:-redis} "$(dirname "$0")/../queues/$name.sh" | sed -u -E 's/^(ok|not ok|skip) /&store_/' || rc=1
 done
 exit $rc

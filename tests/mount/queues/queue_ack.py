@@ -1,0 +1,312 @@
+"""queue_ack.py CLUSTER CASE - the workers of queue_ack.sh. They use node 1, and a queue with the name of the case."""
+
+import errno
+import itertools
+import json
+import os
+import select
+import signal
+import sys
+import threading
+from pathlib import Path
+
+from waiting import LIMIT_S, until
+
+CLUSTER, CASE = sys.argv[1:3]
+
+
+def queue(node, view=""):
+    return Path(f"{CLUSTER}/mnt{node}/queues/{CASE}{view}")
+
+
+def push(*jobs):
+    queue(2).write_text("".join(f"{job}\n" for job in jobs))
+
+
+def set_up(**settings):
+    queue(2).touch()
+    for name, value in settings.items():
+        os.setxattr(queue(2), f"user.coordfs.{name}", str(value).encode())
+
+
+def worker(view="@ack", flags=0, node=1):
+    return os.open(queue(node, view), os.O_RDONLY | flags)
+
+
+def read(fd, size=100):
+    return os.read(fd, size).decode()
+
+
+def jobs(view=""):
+    return queue(3, view + "@peek").read_text().split()
+
+
+def error_of(call, *arguments):
+    try:
+        call(*arguments)
+    except OSError as e:
+        return errno.errorcode[e.errno]
+    return None
+
+
+def nack(fd):
+    os.setxattr(fd, "user.coordfs.nack", b"0")
+
+
+def in_child(function, *arguments):
+    """Returns the pid of a child that calls the function, and then exits with 0."""
+    pid = os.fork()
+    if pid == 0:
+        try:
+            function(*arguments)
+        except BaseException:
+            sys.excepthook(*sys.exc_info())
+            os._exit(1)
+        os._exit(0)
+    return pid
+
+
+def pause():
+    """Lets the test act."""
+    print(flush=True)
+    sys.stdin.readline()
+
+
+def each_end_without_fsync_gives_the_job_back():
+    def reopen(fd):
+        os.close(fd)
+        worker("")
+
+    endings = {
+        "exit": lambda fd: None,
+        "kill": lambda fd: os.kill(os.getpid(), signal.SIGKILL),
+        "close": lambda fd: (os.close(fd), until(lambda: "close" in jobs("@dead"))),
+        "reopen": reopen,
+        "exec": lambda fd: os.execlp("true", "true"),
+        "nack": lambda fd: (nack(fd), until(lambda: "nack" in jobs("@dead"))),
+        "timeout": lambda fd: (set_up(timeout=1), until(lambda: "timeout" in jobs("@dead"))),
+    }
+
+    def work(name):
+        fd = worker()
+        assert read(fd) == name + "\n"
+        endings[name](fd)
+
+    set_up(max_deliveries=1)
+    for name in endings:
+        push(name)
+        assert os.waitpid(in_child(work, name), 0)[1] == (signal.SIGKILL if name == "kill" else 0), name
+        until(lambda: name in jobs("@dead"))
+
+    fd = worker("@dead@ack")
+    while read(fd):
+        os.fsync(fd)
+    assert jobs("@dead") == jobs() == []
+
+
+def a_read_before_fsync_fails_and_takes_nothing():
+    push("a", "b", "c")
+    fd, other = worker(), worker(node=2)
+    assert read(fd) == "a\n"
+    assert error_of(read, fd) == "EBUSY"
+    os.lseek(fd, 1, os.SEEK_SET)
+    assert error_of(read, fd) == "EBUSY"
+    assert read(other) == "b\n"
+    os.fsync(fd)
+    assert error_of(os.fsync, fd) == "EIO"
+    assert jobs() == ["b", "c"]
+    assert error_of(open(fd, closefd=False).readlines) == "EBUSY"
+    nack(fd)
+    assert read(fd) == "c\n"
+
+
+def a_job_is_read_in_parts_as_a_packet_or_until_the_queue_is_empty():
+    large = "x" * 200000
+    push("parts", "packet", large, "last")
+    fd = worker()
+    assert read(fd, 3) == "par"
+    assert error_of(os.fsync, fd) == "EINVAL"
+    assert read(fd) == "ts\n"
+    os.fdatasync(fd)
+
+    fd = worker(flags=os.O_DIRECT)
+    assert read(fd) == "packet"
+    assert error_of(read, fd) == "EBUSY"
+    os.fsync(fd)
+
+    got = []
+    with open(queue(1, "@ack@drain")) as lines:
+        for line in lines:
+            got.append(line)
+            os.fsync(lines)
+    assert got == [large + "\n", "last\n"]
+    assert jobs() == []
+    assert error_of(read, worker(flags=os.O_NONBLOCK)) == "EAGAIN"
+    assert error_of(os.open, queue(1, "@ack"), os.O_WRONLY) == "EACCES"
+    assert len({os.stat(queue(1, view)).st_ino for view in ("", "@peek", "@ack", "@ack@drain")}) == 4
+
+
+def any_thread_or_process_can_acknowledge():
+    push("a", "b")
+    fd = worker()
+    os.waitpid(in_child(lambda: (read(fd), os._exit(3))), 0)
+    thread = threading.Thread(target=os.fsync, args=(fd,))
+    thread.start()
+    thread.join()
+    assert jobs() == ["b"]
+    assert read(fd) == "b\n"
+    os.waitpid(in_child(lambda: (os.fsync(fd), os._exit(3))), 0)
+    assert jobs() == []
+
+
+def fsync_fails_if_the_job_is_no_longer_the_workers():
+    push("late")
+    fd, other = worker(), worker(node=2)
+    assert read(fd) == "late\n"
+    set_up(timeout=1, max_deliveries=0)
+    assert read(other) == "late\n"
+    set_up(timeout=0)
+    assert error_of(os.fsync, fd) == "EIO"
+    assert jobs() == ["late"]
+    os.close(other)
+
+    assert read(fd) == "late\n"
+    queue(2).unlink()
+    assert not queue(1).exists()
+    assert error_of(os.fsync, fd) == "EIO"
+    assert read(fd) == ""
+
+
+def poll_reports_the_next_job_only_after_fsync():
+    push("a", "b")
+    fd, other = worker(flags=os.O_NONBLOCK), worker(node=2)
+    poller = select.epoll()
+    poller.register(fd, select.EPOLLIN | select.EPOLLET)
+
+    def next_job():
+        while True:
+            try:
+                return read(fd)
+            except BlockingIOError:
+                assert poller.poll(LIMIT_S)
+
+    assert next_job() == "a\n"
+    assert not select.select([fd], [], [], 0.2)[0]
+    assert read(other) == "b\n"
+    os.fsync(fd)
+    threading.Thread(target=push, args="c").start()
+    assert next_job() == "c\n"
+
+
+def a_pool_that_is_stopped_again_and_again_loses_nothing():
+    """Each pool exits with 0 while some of its threads wait, and others have a job."""
+    done, (pipe, to_pipe) = [], os.pipe()
+
+    def pool():
+        has_enough, counter = threading.Event(), itertools.count(1)
+
+        def work():
+            fd = worker()
+            while True:
+                os.write(to_pipe, os.read(fd, 100))
+                os.fsync(fd)
+                if next(counter) == 10:
+                    has_enough.set()
+
+        for _ in range(8):
+            threading.Thread(target=work, daemon=True).start()
+        has_enough.wait()
+
+    set_up(max_deliveries=0)
+    numbers = itertools.count()
+    for _ in range(10):
+        pid = in_child(pool)
+        while os.waitpid(pid, os.WNOHANG)[0] == 0:
+            push(next(numbers))
+        done += read(pipe, 1 << 16).split()
+    assert set(done + jobs()) == set(map(str, range(next(numbers))))
+
+
+def a_worker_under_a_fast_timer_gets_its_jobs():
+    """Python repeats each read. The owner of the queue is stopped most of the time, so a round trip outlasts the timer."""
+    set_up()
+    status = json.loads(Path(f"{CLUSTER}/mnt2/status/queues").read_text())
+    owner = next(q["owner"] for q in status["queues"] if q["name"] == CASE)
+    server = f"{CLUSTER}/node-server{owner}" if os.environ.get("COORDFS_ON_CLIENTS") else f"{CLUSTER}/node{owner}"
+    pid = int(Path(server, "coordd.pid").read_text())
+
+    def slow_down():
+        while True:
+            os.kill(pid, signal.SIGSTOP)
+            select.select([], [], [], 0.02)
+            os.kill(pid, signal.SIGCONT)
+            select.select([], [], [], 0.001)
+
+    signal.signal(signal.SIGALRM, lambda *_: None)
+    for view in "", "@drain", "@batch", "@ack":
+        push(*range(10))
+        fd, got = worker(view, node=owner % 3 + 1), []
+        brake = in_child(slow_down)
+        signal.setitimer(signal.ITIMER_REAL, 0.0005, 0.0005)
+        try:
+            while len(got) < 10:
+                got += read(fd).split()
+                os.fsync(fd)
+        finally:
+            signal.setitimer(signal.ITIMER_REAL, 0)
+            os.kill(brake, signal.SIGKILL)
+            os.waitpid(brake, 0)
+            os.kill(pid, signal.SIGCONT)
+        assert got == list(map(str, range(10))), (view, got)
+        queue(2).unlink()
+        os.close(fd)
+
+
+def a_job_is_acknowledged_after_a_restart():
+    push("whole", "part", "next")
+    whole, part = worker(), worker()
+    assert read(whole) == "whole\n" and read(part, 2) == "pa"
+    pause()
+    assert error_of(read, whole) == "EBUSY"
+    os.fsync(whole)
+    assert read(part) == "rt\n"
+    os.close(part)
+    assert {read(whole), read(worker())} == {"part\n", "next\n"}
+    assert jobs() == ["part", "next"]
+
+
+a_job_is_acknowledged_after_a_kill = a_job_is_acknowledged_after_a_restart
+
+
+def a_job_that_went_with_the_session_is_not_taken_for_the_next():
+    push("a", "b")
+    synced, refused = worker(), worker()
+    assert read(synced) == "a\n" and read(refused) == "b\n"
+    pause()
+    assert error_of(read, synced) == error_of(read, refused) == "EIO"
+    assert error_of(os.fsync, synced) == "EIO"
+    assert error_of(nack, refused) == "ENODATA"
+    assert {read(synced), read(refused)} == {"a\n", "b\n"}
+
+
+def the_end_and_the_writes_of_a_job_outlast_its_machine():
+    result, coordd = Path(f"{CLUSTER}/mnt1/cache/result"), Path(f"{CLUSTER}/node1/coordd.pid").read_text()
+    result.write_text("former")
+    push("job")
+    fd = worker()
+    assert read(fd) == "job\n"
+    result.write_text("result")
+    os.fsync(fd)
+    os.kill(int(coordd), signal.SIGKILL)
+    pause()
+
+
+def fsync_fails_without_a_majority():
+    push("job")
+    fd = worker()
+    assert read(fd) == "job\n"
+    pause()
+    assert error_of(os.fsync, fd) in ("EIO", "ETIMEDOUT")
+
+
+globals()[CASE]()
