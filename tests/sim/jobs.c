@@ -412,7 +412,9 @@ static void end_job(struct sim_actor *a)
 			jobs_acked(a);
 		}
 		trace(a, "acks", a->job, 0);
-		core_pop_ack_with(actor_core(a), pop, &result);
+		if (!jobs_confirm(a, pop)) {
+			core_pop_ack_with(actor_core(a), pop, &result);
+		}
 	} else if (dice < 88) {
 		trace(a, "fails", a->job, 0);
 		jobs_give_reason(a, pop, a->job);

@@ -7,6 +7,7 @@
  *     jobs_schedule.c  delays, keys, pauses and removals of single messages, and their checks
  *     jobs_fates.c  reasons of failures, batches, purges and freed keys, and their checks
  *     jobs_batches.c  results, rates, and jobs that are put off, and their checks
+ *     jobs_confirms.c  acks that wait for the log, and their checks
  *     jobs_losses.c  messages that no node can read
  *     jobs_roaming.c  workers and producers that ask any node, and their checks
  *
@@ -22,6 +23,7 @@
  *     killed with unwritten values during the job.
  *   - A push takes effect only after the writes to values that its node had closed.
  *   - An ack takes effect only after the writes to values that its node made during the job.
+ *   - An ack is confirmed only if it has ended the job, which is then neither delivered nor dead.
  *   - A consumer keeps its message when the next process of its node takes over.
  *   - A message is delivered no more often than its queue allows.
  *   - A sole consumer gets new messages in the order of the queue.
@@ -103,6 +105,11 @@ struct job {
 	bool delivered;
 	uint32_t attempt; /* of the last delivery */
 	uint64_t seen;    /* number of the last look that found the job */
+	/* The one ack that has waited for the log: its node, queue, message and delivery. */
+	struct sim_actor *confirmer; /* borrowed; NULL: none has */
+	uint64_t confirmed_on, confirmed_in, confirmed_place;
+	uint32_t confirmed_attempt;
+	bool is_confirmed;
 };
 
 /* A message that a consumer has fetched ahead. */
@@ -277,6 +284,13 @@ void jobs_check_duplicate(const struct sim_actor *a, uint64_t id);
 void jobs_check_time(
 	const struct sim_actor *a, const struct job *job, const struct core_message *m);
 void jobs_check_pause(const struct sim_actor *a);
+
+/* --- jobs_confirms.c ------------------------------------------------------------------------ */
+
+/* Perhaps acknowledge the consumer's job, and wait for the log. False: the pop is not ended. */
+bool jobs_confirm(struct sim_actor *a, struct core_pop *pop);
+/* The job is delivered, or is found among the dead letters. */
+void jobs_check_unconfirmed(struct sim *s, const struct job *job);
 
 /* --- jobs_fates.c --------------------------------------------------------------------------- */
 

@@ -160,6 +160,7 @@ static void look_at_queue(struct sim *s, const struct state *st, const struct qu
 		jobs_check_machines(s, index_of(s, job), q, &m);
 		jobs_note_key(job, q, &m);
 		if (dead) {
+			jobs_check_unconfirmed(s, job);
 			seen_dead(s, job, &m);
 			continue;
 		}
@@ -408,6 +409,7 @@ unsigned jobs_delivered(struct sim_actor *a, const struct core_message *m)
 	unsigned index = index_of(s, job);
 
 	check_delivery(a, job, index, m);
+	jobs_check_unconfirmed(s, job);
 	jobs_check_first(a, job);
 	jobs_check_time(a, job, m);
 	jobs_check_key_is_free(a, job);

@@ -20,6 +20,7 @@ sim_sources = files(
   'jobs.c',
   'jobs_batches.c',
   'jobs_check.c',
+  'jobs_confirms.c',
   'jobs_fates.c',
   'jobs_losses.c',
   'jobs_order.c',
