@@ -376,6 +376,23 @@ static bool closes_for_worker(const struct fuse_in_header *h)
 	       ((const struct fuse_flush_in *)(const void *)(h + 1))->fh == STAND_IN;
 }
 
+/*
+ * fanotify opens the file of a worker's event for each listener, and a scanner such as ClamAV's
+ * ends if that fails. All further requests but the close get ESTALE. An open(2) never comes this
+ * far: the kernel first asks for the stand-in's mode, gets ESTALE, and looks the name up again.
+ */
+static bool opens_stand_in(const struct fuse_in_header *h)
+{
+	return h->opcode == FUSE_OPEN && (h->nodeid & STAND_IN) != 0;
+}
+
+static void reply_open(struct fs *fs, const struct fuse_in_header *h)
+{
+	struct fuse_open_out out = {.fh = STAND_IN, .open_flags = FOPEN_KEEP_CACHE | OPEN_NO_FLUSH};
+
+	(void)reply(fs, h, 0, &out, sizeof(out)); /* the caller may be gone */
+}
+
 bool fs_inotify_takes(struct fs *fs, const struct fuse_in_header *h)
 {
 	struct inotify *in = fs->inotify;
@@ -396,10 +413,12 @@ bool fs_inotify_takes(struct fs *fs, const struct fuse_in_header *h)
 void fs_inotify_answer(struct fs *fs, const struct fuse_in_header *h)
 {
 	struct runner *r = runner_of(fs->inotify, h);
-	struct fuse_open_out open = {
-		.fh = STAND_IN, .open_flags = FOPEN_KEEP_CACHE | OPEN_NO_FLUSH};
 	const struct inode *inode = ids_find(&fs->inodes, h->nodeid);
 
+	if (opens_stand_in(h)) {
+		reply_open(fs, h);
+		return;
+	}
 	if (r == NULL || (inode == NULL && (h->nodeid & STAND_IN) == 0)) {
 		reply_error(fs, h, closes_for_worker(h) ? 0 : ESTALE);
 		return;
@@ -408,12 +427,12 @@ void fs_inotify_answer(struct fs *fs, const struct fuse_in_header *h)
 	case FUSE_LOOKUP:
 		(h->nodeid == INO_ROOT ? show_private_dir : look_up)(r, h);
 		break;
-	case FUSE_GETATTR: /* here and below, the worker may be gone */
+	case FUSE_GETATTR: /* the worker may be gone */
 		(void)reply(fs, h, 0, &(struct fuse_attr_out){.attr = attr_of(fs, h->nodeid)},
 			sizeof(struct fuse_attr_out));
 		break;
 	case FUSE_OPEN:
-		(void)reply(fs, h, 0, &open, sizeof(open));
+		reply_open(fs, h);
 		break;
 	case FUSE_MKNOD:
 	case FUSE_MKDIR:
