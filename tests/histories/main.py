@@ -24,10 +24,10 @@ import model_test  # noqa: E402
 from calls import WORKLOADS  # noqa: E402
 from faults import Faults  # noqa: E402
 from history import History  # noqa: E402
-from mix import FIXED_SEEDS, FOUND_SEEDS, Mix  # noqa: E402
+from mix import FIXED_SEEDS, Mix, fixed_seeds  # noqa: E402
 from redis_faults import BAD_DAYS  # noqa: E402
 from report import Verdict, judge, passes  # noqa: E402
-from rig import proxy  # noqa: E402
+from rig import proxy, runtimes  # noqa: E402
 from rig.system import now  # noqa: E402
 from run import Run  # noqa: E402
 
@@ -57,6 +57,8 @@ def arguments():
     parser.add_argument("--seconds", type=float, default=30, help="for so long a run has faults (30)")
     parser.add_argument("--jobs", type=int, default=2, help="so many seeds run at a time (2)")
     parser.add_argument("--workloads", type=names_among(WORKLOADS), help=f"only some of {', '.join(WORKLOADS)}")
+    languages = runtimes.LANGUAGES
+    parser.add_argument("--services", type=names_among(languages), help=f"run those in {', '.join(languages)}")
     kinds = Faults.KINDS + BAD_DAYS
     parser.add_argument("--faults", type=names_among(kinds), help=f"only some of {', '.join(kinds)}")
     parser.add_argument("--proxy", choices=proxy.KINDS, help="give each run this proxy")
@@ -102,7 +104,7 @@ class Seeds:
         self.is_stopped = self.has_skipped = False
         self.are_fixed = not options.seed and not options.minutes
         if options.seed or self.are_fixed:
-            self.seeds = iter(options.seed or [*range(options.fixed), *FOUND_SEEDS])
+            self.seeds = iter(options.seed or fixed_seeds(options.fixed))
         else:
             end = now() + 60 * options.minutes
             self.seeds = itertools.takewhile(lambda _: now() < end, itertools.count(random.randrange(10**9)))
@@ -144,7 +146,8 @@ class Seeds:
         """Prints the table. Returns false if the fixed seeds have run in full, and a rule has judged nothing."""
         o, idle = self.options, self.total.idle_rules()
         self.total.print_table()
-        if not self.are_fixed or o.fixed < FIXED_SEEDS or o.workloads or o.faults or self.has_skipped:
+        is_narrowed = o.fixed < FIXED_SEEDS or o.workloads or o.services or o.faults
+        if not self.are_fixed or is_narrowed or self.has_skipped:
             return True
         print(f"not ok these rules have judged nothing: {', '.join(idle)}" if idle else "ok each rule has judged calls")
         return not idle
@@ -152,13 +155,18 @@ class Seeds:
     def run(self, seed, lines):
         """Adds what the run says to the lines. Returns its verdict, or None if it has none, and its name."""
         o, began = self.options, now()
-        mix = Mix(seed, o.seconds, o.workloads, o.faults, o.proxy)
+        mix = Mix(seed, o.seconds, o.workloads, o.faults, o.proxy, o.services)
         if mix.proxy and not proxy.program_of(mix.proxy):
             lines.append(f"skip seed {seed}, the calls with leases, keys and --url: {mix.proxy} is not installed")
             mix.proxy = None
+        for language in (language for language in mix.services if not runtimes.is_installed(language)):
+            lines.append(f"skip seed {seed}, the service in {language}: {runtimes.TOOLS[language]} is not installed")
+        mix.services = list(filter(runtimes.is_installed, mix.services))
         programs = o.programs or (o.sanitized if o.sanitized and seed % SANITIZED_EVERY == 0 else o.build)
         logs = Path(tempfile.mkdtemp(prefix=f"coordfs-history-{seed}.", dir="/var/tmp"))
         logs.chmod(0o755)
+        for language in mix.services:
+            runtimes.build(language, logs)
         disk_program = o.build.resolve() / "tests/histories/histories_disk"
         (logs / "plan").write_bytes(pickle.dumps((mix, programs.resolve(), disk_program)))
         status, said = self.execute(logs)

@@ -11,11 +11,16 @@ from calls import WORKLOADS
 from faults import Faults
 from redis_faults import BAD_DAYS
 from rig import proxy as proxies
+from rig.runtimes import LANGUAGES
 
 WORKLOADS_PER_RUN = 4
 FAULTS_PER_RUN = 4
 FIXED_SEEDS = 14
 FOUND_SEEDS = [124973465, 831626049]  # they have found a fault, and run with the fixed ones
+SERVICES_EVERY = 7  # from FIRST_WITH_SERVICES on, such a seed has the services in place of its workloads
+FIRST_WITH_SERVICES = 21
+SERVICE_SEEDS = [70, 84]  # an even one has Go and Python. These run with the fixed seeds
+RELEASE_SERVICE_SEEDS = [49, 91]  # an odd one has all languages. These run with more than FIXED_SEEDS
 THEMES_EVERY = 12
 # By the seed's remainder: workloads that it must have, and its only faults, which all hit one machine.
 THEMES = {
@@ -40,11 +45,16 @@ def has_turn(feature, times, among, seed):
     return random.Random(f"{feature} {seed // among}").sample(range(among), among)[seed % among] < times
 
 
+def fixed_seeds(count):
+    others = FOUND_SEEDS + SERVICE_SEEDS + RELEASE_SERVICE_SEEDS * (count > FIXED_SEEDS)
+    return list(dict.fromkeys([*range(count), *others]))
+
+
 class Mix:
     writeback = 1  # the default
     worry_after = 4  # also with the defaults: a run would have to wait for minutes until the status comes to rest
 
-    def __init__(self, seed, seconds, workloads=None, faults=None, proxy=None):
+    def __init__(self, seed, seconds, workloads=None, faults=None, proxy=None, services=None):
         draw = random.Random(seed)
         self.seed, self.seconds = seed, seconds
         # The few seeds with the defaults take their own turns, so that they have every workload too.
@@ -60,6 +70,11 @@ class Mix:
         self.has_bulk = any(kind in BAD_DAYS for kind in faults or ())
         if self.has_bulk:
             self.workloads = workloads or NEED_NO_REDIS
+        self.services = services or []
+        if not workloads and not services and seed >= FIRST_WITH_SERVICES and seed % SERVICES_EVERY == 0:
+            self.services = LANGUAGES if seed % 2 else ["go", "python"]
+        if self.services:
+            self.workloads = workloads or []
         turn = seed - rounds * len(THEMES) - sum(theme < place for theme in THEMES)
         self.only_trims = faults == ["trim"]
         # Upgrades and crashes are the commonest faults, and the quickest.
@@ -93,4 +108,5 @@ class Mix:
 
     def __str__(self):
         others = "".join(f", {name}" for name in self.features())
-        return f"{self.servers}+{self.clients} machines{others}; {' '.join(self.workloads)}; {' '.join(self.faults)}"
+        work = " ".join(self.workloads + self.services)
+        return f"{self.servers}+{self.clients} machines{others}; {work}; {' '.join(self.faults)}"

@@ -13,11 +13,12 @@ from pathlib import Path
 from calls import WORKLOADS
 from faults import Faults
 from history import ANY_HARM, Entry, History
-from mix import FIXED_SEEDS, Mix
+from mix import FIXED_SEEDS, Mix, fixed_seeds
 from model.linearizable import ANY, SOME, Step, first_impossible, fits
 from model.rules import RULES, SENTENCES
 from redis_faults import BAD_DAYS
 from report import judge, passes
+from rig.runtimes import LANGUAGES
 
 HERE = Path(__file__).parent
 UNINVOLVED = 9  # a client that makes no call
@@ -50,6 +51,15 @@ def push(began, job="a", queue="single", **fields):
 def delivery(began, verdict, job="a", queue="single", ends=None, **fields):
     take = call("take", began, queue=queue, jobs=[job], way="http", **{"results": [], **fields})
     return [take, call("settle", ends or began + 0.2, take=take.id, verdict=verdict, how="ack")]
+
+
+def synced(began, job="a"):
+    take = call("take", began, queue="services", jobs=[job], way="ack", results=[])
+    return [take, call("settle", began + 0.2, take=take.id, verdict="done", how="ack")]
+
+
+def count(began, old, value):
+    return call("write", began, key="services/counter", way="rename", synced=True, old=old, value=value)
 
 
 def program(op, left, **fields):
@@ -135,10 +145,20 @@ WRONG = {
                                                 call("past_read", 3, moment=2, at=2, trees={})],
     "a_past_moment_never_changes": [call("past_read", 3, moment=2, trees={}),
                                     call("past_read", 4, moment=2, trees={"w": {}})],
+    "a_job_ends_with_its_fsync": [push(1, queue="services"), *synced(2), call("take", 3, jobs=["a"], way="ack")],
+    "an_unrelated_program_never_stalls": [call("bystander", 1, 9)],
     "a_watcher_keeps_a_true_mirror": [call("mirror", 1, differences=[["name", "old", "new"]], after_listing=[])],
 }
 # Wrong histories with a fault or an error that excuses less than it may seem to.
 NOT_EXCUSED = [
+    ("a_job_ends_with_its_fsync", [push(0, queue="services"), *synced(2), call("rest", 9, jobs=["a"]),
+                                   fault(2.1, 5, "power_cut", harm={"1": ANY_HARM})]),
+    ("a_job_ends_with_its_fsync", [push(0, queue="services"), *synced(2), *synced(2.1)]),
+    ("no_job_is_lost", [push(0, queue="services"), synced(2)[0], END]),
+    ("a_holder_reads_the_last_update", [count(1, None, "1 a"), count(2, "1 a", "2 b"), count(3, "1 a", "2 c")]),
+    ("an_unrelated_program_never_stalls", [Entry(id="1.b", op="bystander", machine=1, began=1),
+                                           fault(2, 3, "crash", harm={"1": ["daemon"]}),
+                                           fault(20, 21, "kill_callers", harm={"1": ["killed"]})]),
     ("the_status_follows_the_work", [fault(1, 9, "closed_ports", is_unreported=True)]),
     ("the_status_follows_the_work", [fault(19, 20, "restart", restarted=[[1, 0, ""]]),
                                      call("status", 24, problems=["member_unreachable"])]),
@@ -152,6 +172,7 @@ NOT_EXCUSED = [
     ("no_job_is_lost", [call("purge", 1, queue="single", error="503"), push(31), END]),
     ("coordd_does_not_crash", [fault(1, 2, harm={"1": ["daemon"]}, exits=[-9]), call("exit", 1.5, status=-6)]),
     ("calls_fail_only_during_faults", [fault(1, 5, harm={"2": ["session"]}), call("read", 2, since=2, error="ENOENT")]),
+    ("calls_fail_only_during_faults", [fault(1, 5, harm={"2": ["session"]}), call("write", 2, since=2, error="EINTR")]),
     ("tokens_grow", [lock(1, 2, 3, token=7), fault(4, 5, "restore"), call("last_lock", 6, name="l", token=1)]),
 ]
 
@@ -229,6 +250,11 @@ def each_feature_also_runs_with_the_defaults():
     assert not lacking, f"no fixed seed has the defaults and {lacking}"
 
 
+def the_fixed_seeds_have_the_services():
+    for seeds, languages in (FIXED_SEEDS, ["go", "python"]), (FIXED_SEEDS + 1, LANGUAGES):
+        assert {name for seed in fixed_seeds(seeds) for name in Mix(seed, 0).services} == set(languages)
+
+
 def has_an_order(steps, value=None):
     """Tries each step that may come first."""
     for step in steps:
@@ -254,4 +280,4 @@ def the_search_agrees_with_trying_all_orders():
 TESTS = [each_rule_notices_a_wrong_history, a_fault_of_an_uninvolved_machine_excuses_nothing, each_excuse_is_a_sentence,
          the_rules_read_no_misspelt_field, only_rules_about_time_get_a_second_run,
          the_fixed_seeds_give_each_feature_a_part, each_feature_also_runs_with_the_defaults,
-         the_search_agrees_with_trying_all_orders]
+         the_fixed_seeds_have_the_services, the_search_agrees_with_trying_all_orders]

@@ -10,6 +10,7 @@ from calls import BEHIND_A_PROXY, WORKLOADS
 from calls.bulk import Bulk
 from calls.majority import Majority
 from calls.restricted import Restricted
+from calls.services import Bystander, Service
 from calls.status import Status
 from calls.timing import Schedule
 from faults import Faults
@@ -33,7 +34,7 @@ class Run:
         self.file = logs / "history"
         self.recorder = Recorder(self.file)
         self.roles = [role for name in mix.workloads for role in WORKLOADS[name]]
-        self.roles += [Bulk] * mix.has_bulk
+        self.roles += [Bulk] * mix.has_bulk + [Service, Bystander] * bool(mix.services)
         self.roles += BEHIND_A_PROXY * bool(mix.proxy) + [Restricted] * mix.has_rules + [Status]
         self.callers = {}  # (role, machine, index): pid
         self.forks = 0
@@ -58,7 +59,7 @@ class Run:
     def start_callers(self):
         for role in self.roles:
             for m in role.machines(self):
-                for index in range(role.per_machine):
+                for index in range(role.count_on_a_machine(self.mix)):
                     pid = self.callers.get((role, m, index))
                     if pid is None or os.waitpid(pid, os.WNOHANG)[0]:
                         self.callers[role, m, index] = self.fork(m, lambda: role(self, m, index).loop())

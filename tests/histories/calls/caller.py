@@ -32,6 +32,10 @@ class Caller:
     def machines(cls, run):
         return run.cluster.machines
 
+    @classmethod
+    def count_on_a_machine(cls, mix):
+        return cls.per_machine
+
     def __init__(self, run, machine, index):
         self.run, self.mix, self.machine, self.index = run, run.mix, machine, index
         self.random = run.mix.random(type(self).__name__, machine.number, index, run.forks)

@@ -61,7 +61,7 @@ class Producer(Caller):
 
     def prepare(self):
         os.mkdir("cache/inputs")
-        os.mkdir("cache/results")
+        os.makedirs("cache/results", exist_ok=True)
         for queue, settings in queues_of(self.mix).items():
             self.http("/queue/set", queue_name=queue, **dict(settings, paused=False))
 

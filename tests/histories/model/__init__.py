@@ -1,7 +1,7 @@
 """The model of docs/reference/contract.md: rules that every history must obey."""
 
 from model import (batches, bulk, causes, cluster, cron, ephemeral, failures, hangs, jobs, leases, locks, once, past,
-                   programs, status, values, watcher)
+                   programs, services, status, values, watcher)
 
 __all__ = ["batches", "bulk", "causes", "cluster", "cron", "ephemeral", "failures", "hangs", "jobs", "leases", "locks",
-           "once", "past", "programs", "status", "values", "watcher"]
+           "once", "past", "programs", "services", "status", "values", "watcher"]

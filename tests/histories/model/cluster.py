@@ -10,7 +10,7 @@ from model.rules import Finding, rule
 
 AFTERMATH_S = 1.5  # a call may learn so late of a fault
 MAIN_CALLS = ["read", "write", "lock", "push", "take", "producer", "worker", "once", "instance", "mirror",
-              "keyed_push", "delivery", "paced_ack", "fates"]
+              "keyed_push", "delivery", "paced_ack", "fates", "service", "bystander"]
 
 
 @rule("C1")
@@ -59,8 +59,12 @@ def nacks_an_overdue_job(h, call):
 
 
 def may_have_timed_out(h, call):
-    """Programs do not tell why they have failed. The mount and the HTTP API do."""
-    is_timeout = not call.error or call.error == "ETIMEDOUT" or not re.match(r"E[A-Z]+$|(?!503)\d{3} ", call.error)
+    """Programs do not tell why they have failed. The mount and the HTTP API do.
+
+    A signal ends a call that still waits a second later.
+    """
+    is_timeout = call.error in (None, "ETIMEDOUT") or not re.match(r"E[A-Z]+$|(?!503)\d{3} ", call.error)
+    is_timeout = is_timeout or call.error == "EINTR" and call.end - call.began > 1
     return is_timeout and h.in_failover(call.began - AFTERMATH_S, call.end)
 
 

@@ -2,6 +2,7 @@
 
 import math
 
+from calls import services
 from calls.jobs import queues_of
 from calls.workers import CLOSED_S, LEASE_S
 from history import DAEMON, FROZEN, KILLED, OUTAGE, PAUSED, SESSION, SLOW
@@ -17,7 +18,7 @@ def is_harmed(h, take, began, ended):
 class Job:
     def __init__(self, h, name, push):
         self.h, self.name, self.push = h, name, push
-        self.settings = queues_of(h.mix)[push.queue]
+        self.settings = services.SETTINGS if push.queue == services.QUEUE else queues_of(h.mix)[push.queue]
         self.takes = []  # each has its `settle`, or None
         self.is_left = self.is_dead = False  # in the end
         self.died_at = math.inf

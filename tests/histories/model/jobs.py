@@ -47,7 +47,7 @@ def has_lived_on(h, settle):
     return exited_at - settle.began > LIVES_ON_S or h.harmed(settle.machine, settle.began, exited_at + 1, [PAUSED])
 
 
-@rule("J1", "J5")
+@rule("J1", "J5", "J43")
 def no_job_is_lost(h):
     """A job that was written without an error stays until it is done, or is kept as a dead letter."""
     for job in jobs_of(h) if is_complete(h) else ():

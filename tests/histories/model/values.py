@@ -4,6 +4,7 @@ The other writes may take effect or not, at any time, and may be seen before the
 with the reads that saw them.
 """
 
+from calls.services import COUNTER
 from history import LOSES_WRITES, PAUSED
 from model.linearizable import ANY, SOME, Step, first_impossible
 from model.rules import Finding, rule
@@ -92,7 +93,7 @@ def values_are_linearizable(h):
 @rule("V7")
 def a_holder_reads_the_last_update(h):
     """Programs that read and write a value under one lock lose no update."""
-    yield from contradictions(h, lambda key: key == "locked")
+    yield from contradictions(h, lambda key: key in ("locked", COUNTER))
 
 
 @rule("V4", "V5", "V6")

@@ -14,7 +14,7 @@ from rig.system import command, send, wait_until
 PORT = 7101
 ROUTER = "10.99.0.1"
 NO_PORT = ["--http", "off"]
-QUEUES = ["shared", "single", "purged", "paced", "program-", "proxied", "unread", "probe", "bulk"]
+QUEUES = ["shared", "single", "purged", "paced", "program-", "proxied", "unread", "probe", "bulk", "services"]
 TOKEN_RULES = ["lock:locks/", "write:cache/", *(f"write:queues/{prefix}" for prefix in QUEUES)]
 
 
