@@ -19,7 +19,7 @@ FIXED_SEEDS = 14
 FOUND_SEEDS = [124973465, 831626049]  # they have found a fault, and run with the fixed ones
 SERVICES_EVERY = 7  # from FIRST_WITH_SERVICES on, such a seed has the services in place of its workloads
 FIRST_WITH_SERVICES = 21
-SERVICE_SEEDS = [70, 84]  # an even one has Go and Python. These run with the fixed seeds
+SERVICE_SEEDS = [84, 154]  # an even one has Go and Python. These run with the fixed seeds
 RELEASE_SERVICE_SEEDS = [49, 91]  # an odd one has all languages. These run with more than FIXED_SEEDS
 THEMES_EVERY = 12
 # By the seed's remainder: workloads that it must have, and its only faults, which all hit one machine.
