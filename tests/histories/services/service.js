@@ -19,7 +19,7 @@ const newName = () => `${process.pid}.${++numbers}`;
 
 async function call(op, fields, body) {
 	const entry = { id: newName(), op, machine: Number(machine), since: Number(since), began: now(), ...fields };
-	const save = () => appendFileSync(history, JSON.stringify(entry) + "\n");
+	const save = (more) => appendFileSync(history, JSON.stringify({ ...entry, ...more }) + "\n");
 	save();
 	try {
 		return await body(entry);
@@ -27,8 +27,7 @@ async function call(op, fields, body) {
 		entry.error = error.code === "EIO" ? "EIO" : String(error);
 		throw error;
 	} finally {
-		entry.ended = now();
-		save();
+		save({ ended: now() });
 	}
 }
 
