@@ -166,9 +166,7 @@ void wal_append(struct wal *w, uint64_t gen, struct raft_entry *const *entries, 
 {
 	struct wal_job *job;
 
-	if (n == 0) {
-		return;
-	}
+	ASSERT(n > 0);
 	job = job_new(WAL_JOB_APPEND, 0, 0, n);
 	job->gen = gen;
 	for (size_t i = 0; i < n; i++) {

@@ -99,8 +99,8 @@ static inline bool wal_recovered_has(const struct wal_recovered *r, uint64_t ind
 int wal_open(uv_loop_t *loop, const struct wal_options *o, const struct wal_events *events,
 	struct wal **ret_wal, struct wal_recovered *ret_recovered, char *err, size_t err_size);
 
-/* Queue entries; wal_go() must follow. The wal holds a reference to each entry until it is
- * written. */
+/* Queue one or more entries; wal_go() must follow. The wal holds a reference to each entry until it
+ * is written. */
 void wal_append(struct wal *w, uint64_t gen, struct raft_entry *const *entries, size_t n);
 /* Queue: drop the entries from `from` on. This is durable before anything appended later is. */
 void wal_truncate(struct wal *w, uint64_t from);
