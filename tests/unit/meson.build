@@ -205,7 +205,7 @@ unit_tests = [
   ['io/supervisors', 'all'],
   ['io/textfile', 'io'],
   ['io/wal', 'io'],
-  ['io/wal_damage', 'io'],
+  ['io/wal_damage', 'io', ['-Wl,--wrap=pread,--wrap=pread64']],
   ['io/wal_power', 'io', [], ['io/power.c']],
   ['fs/busy_poll', 'fs'],
   ['fs/cached_change', 'core', [], ['../../fs/cache/state/change.c', '../../fs/cache/state/condition.c']],

@@ -10,9 +10,33 @@
 
 #include "tests/unit/io/wal_fixture.h"
 
+/* Read number `bad_read` from now fails with EIO; 0: none. Only a start reads. */
+static unsigned bad_read;
+static bool segments_end_early; /* behind their header, as if they were cut after their stat(2) */
+
+/* With a 64-bit off_t, programs call pread() by the name pread64(). */
+ssize_t __real_pread(int fd, void *to, size_t len, off_t offset);
+ssize_t __wrap_pread(int fd, void *to, size_t len, off_t offset);
+ssize_t __wrap_pread64(int fd, void *to, size_t len, off_t offset);
+ssize_t __wrap_pread(int fd, void *to, size_t len, off_t offset)
+{
+	if (bad_read > 0 && --bad_read == 0) {
+		errno = EIO;
+		return -1;
+	}
+	return segments_end_early && len > WAL_HEADER_BYTES ? 0 : __real_pread(fd, to, len, offset);
+}
+
+ssize_t __wrap_pread64(int fd, void *to, size_t len, off_t offset)
+{
+	return __wrap_pread(fd, to, len, offset);
+}
+
 static int setup(void **state)
 {
 	*state = log_new();
+	bad_read = 0;
+	segments_end_early = false;
 	return 0;
 }
 
@@ -336,14 +360,29 @@ static void del_vote(const struct log *l)
 {
 	del(l, "vote");
 }
-static void lower_term(const struct log *l)
+static void create_vote(const struct log *l, uint64_t term, uint64_t vote)
 {
 	struct wal_dir dir = {.path = (char *)l->dir, .fd = open(l->dir, O_RDONLY), .log_fd = -1};
-	uint64_t v[WAL_TWIN_VALUES] = {2, 1};
+	uint64_t v[WAL_TWIN_VALUES] = {term, vote};
 	struct wal_error e;
 
 	assert_int_equal(wal_twin_create(&dir, WAL_TWIN_VOTE, v, &e), 0);
 	(void)close(dir.fd);
+}
+static void lower_term(const struct log *l)
+{
+	create_vote(l, 2, 1);
+}
+static void two_votes(const struct log *l)
+{
+	size_t len;
+	uint8_t *other;
+
+	create_vote(l, 3, 1);
+	other = slurp(l, "vote", &len);
+	create_vote(l, 3, 2);
+	put(l, "vote", 0, other, 4096);
+	free(other);
 }
 static void zero_mark(const struct log *l)
 {
@@ -450,6 +489,7 @@ static const struct row rows[] = {
 	{"bit in both slots of the vote", flip_both_votes, "vote"},
 	{"vote deleted", del_vote, "vote"},
 	{"term before the log's", lower_term, "vote"},
+	{"two votes of one generation", two_votes, "vote"},
 	{"mark zeroed", zero_mark, "mark"},
 	{"mark deleted", del_mark, "mark"},
 
@@ -799,6 +839,62 @@ static void a_whole_record_that_does_not_fit_is_refused(void **state)
 	free(bytes);
 }
 
+/* The header has a valid checksum, and is chained to the last record of segment 1. */
+static void a_whole_header_that_does_not_fit_is_refused(void **state)
+{
+	static const struct wal_header added[] = {{.prev_index = 1}, {.prev_term = 1}};
+	struct log *l = *state;
+	uint8_t *bytes;
+	struct wal_header right;
+	uint64_t sum;
+	size_t len;
+
+	log_open(l, true);
+	save_vote(l, 2, 1);
+	append_durably(l, 2, 1, 40000);
+	log_close(l);
+	bytes = slurp(l, SEG(2), &len);
+	assert_true(wal_header_decode(bytes, &right, &sum));
+	for (size_t i = 0; i < ARRAY_SIZE(added); i++) {
+		struct wal_header h = right;
+
+		h.prev_index += added[i].prev_index;
+		h.prev_term += added[i].prev_term;
+		(void)wal_header_encode(&h, bytes);
+		put(l, SEG(2), 0, bytes, WAL_HEADER_BYTES);
+		assert_refused(l, SEG(2) ": offset 32: begins after entry");
+	}
+	free(bytes);
+}
+
+/* Otherwise the start would cut off entries that a second try can read. The mark is that of the new
+ * log, so it does not protect them. */
+static void a_failed_read_is_not_taken_for_the_end_of_the_log(void **state)
+{
+	struct log *l = *state;
+	unsigned nth = 0;
+	int rc;
+
+	log_open(l, true);
+	log_close(l);
+	assert_int_equal(sh("cd '%s' && cp mark new-mark", l->dir), 0);
+	log_open(l, false);
+	save_vote(l, 1, 1);
+	append_durably(l, 2, 1, 40000);
+	log_close(l);
+	assert_int_equal(sh("cd '%s' && mv new-mark mark", l->dir), 0);
+	segments_end_early = true;
+	assert_refused(l, SEG(1) ": offset 4096: the file ends here");
+	segments_end_early = false;
+	do {
+		bad_read = ++nth;
+		rc = log_try_open(l, false);
+		assert_int_equal(rc, bad_read == 0 ? -EIO : 0);
+	} while (rc < 0);
+	assert_true(nth > 8); /* two reads each of vote, mark and two segments */
+	assert_recovered(l, 2, false);
+}
+
 int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -808,6 +904,8 @@ int main(void)
 		T(any_damage_is_refused_or_harmless),
 		T(a_torn_batch_is_cut_off),
 		T(a_whole_record_that_does_not_fit_is_refused),
+		T(a_whole_header_that_does_not_fit_is_refused),
+		T(a_failed_read_is_not_taken_for_the_end_of_the_log),
 		T(a_killed_process_loses_nothing),
 		T(a_torn_vote_opens_with_a_whole_one),
 	};

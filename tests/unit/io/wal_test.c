@@ -15,6 +15,7 @@
 /* --- a disk that fails ---------------------------------------------------------------------- */
 
 static _Atomic int write_errno; /* error of durable writes to segments; 0: none */
+static _Atomic int other_errno; /* the same for all other writes */
 
 static pthread_mutex_t disk = PTHREAD_MUTEX_INITIALIZER; /* while a test has it, no write goes on */
 
@@ -23,11 +24,8 @@ ssize_t pwritev2(int fd, const struct iovec *iov, int n, off_t offset, int flags
 {
 	(void)pthread_mutex_lock(&disk); /* cannot fail */
 	(void)pthread_mutex_unlock(&disk);
-	if (write_errno != 0 && (flags & RWF_DSYNC) != 0) {
-		errno = write_errno;
-		return -1;
-	}
-	return syscall(SYS_pwritev2, fd, iov, n, offset, 0, flags);
+	errno = (flags & RWF_DSYNC) != 0 ? write_errno : other_errno;
+	return errno != 0 ? -1 : syscall(SYS_pwritev2, fd, iov, n, offset, 0, flags);
 }
 
 static _Atomic int unlinks_left =
@@ -46,7 +44,7 @@ int unlinkat(int fd, const char *name, int flags)
 static int setup(void **state)
 {
 	*state = log_new();
-	write_errno = 0;
+	write_errno = other_errno = 0;
 	unlinks_left = -1;
 	return 0;
 }
@@ -55,6 +53,21 @@ static int teardown(void **state)
 {
 	log_free(*state);
 	return 0;
+}
+
+static bool exists(const struct log *l, const char *name)
+{
+	return access(PATH_IN(l->dir, name), F_OK) == 0;
+}
+
+/* The keeper has a thread of its own, and reports only failures. */
+static void wait_for_keeper(struct log *l, const char *name, bool is_there)
+{
+	while (exists(l, name) != is_there) {
+		(void)usleep(1000);
+		(void)uv_run(&l->loop, UV_RUN_NOWAIT);
+		assert_int_equal(l->failed, 0);
+	}
 }
 
 /* --- normal use ------------------------------------------------------------------------------ */
@@ -78,6 +91,23 @@ static void a_log_is_not_created_over_another(void **state)
 	log_close(l);
 	assert_int_equal(log_try_open(l, true), -EEXIST);
 	assert_non_null(strstr(l->err, l->dir));
+}
+
+/* With a new vote file, the node could vote twice in a term. */
+static void a_log_is_not_created_over_the_vote_of_another(void **state)
+{
+	static const char *const changes[] = {"rm -r log", ": >vote"};
+	struct log *l = *state;
+
+	log_open(l, true);
+	save_vote(l, 1, 2);
+	log_close(l);
+	for (size_t i = 0; i < ARRAY_SIZE(changes); i++) {
+		assert_int_equal(sh("cd '%s' && %s && cp vote before", l->dir, changes[i]), 0);
+		assert_int_equal(log_try_open(l, true), -EEXIST);
+		assert_non_null(strstr(l->err, "a vote"));
+		assert_int_equal(sh("cd '%s' && cmp vote before", l->dir), 0);
+	}
 }
 
 static void an_absent_log_refuses(void **state)
@@ -264,6 +294,18 @@ static void truncated_entries_stay_away(void **state)
 	reopen(l);
 }
 
+static void a_truncation_behind_the_end_changes_nothing(void **state)
+{
+	struct log *l = *state;
+
+	log_open(l, true);
+	save_vote(l, 1, 1);
+	append_durably(l, 10, 1, 100);
+	wal_truncate(l->w, 12);
+	append_durably(l, 1, 1, 100);
+	reopen(l);
+}
+
 static void a_reset_starts_behind_the_snapshot(void **state)
 {
 	struct log *l = *state;
@@ -347,6 +389,20 @@ static void a_removed_or_replaced_file_is_noticed(void **state)
 	}
 }
 
+static void a_moved_or_replaced_directory_is_noticed(void **state)
+{
+	struct log *l = *state;
+	const char *away = FORMAT(300, "%s.away", l->dir);
+
+	log_open(l, true);
+	assert_int_equal(rename(l->dir, away), 0);
+	assert_true(wal_is_gone(l->w));
+	assert_int_equal(mkdir(l->dir, 0700), 0);
+	assert_true(wal_is_gone(l->w));
+	assert_int_equal(rename(away, l->dir), 0);
+	assert_false(wal_is_gone(l->w));
+}
+
 /* The copy lacks what was appended later. */
 static void a_replaced_segment_counts_until_it_is_compacted(void **state)
 {
@@ -387,6 +443,46 @@ static void files_behind_the_log_are_used_again(void **state)
 	assert_false(l->r.truncated_tail);
 }
 
+/* The removal of a segment is not synced, so any of the old ones may be back after a crash. */
+static void a_gap_among_compacted_segments_does_no_harm(void **state)
+{
+	struct log *l = *state;
+
+	log_open(l, true);
+	save_vote(l, 1, 1);
+	while (segments(l) < 5) {
+		append_durably(l, 100, 1, 500);
+	}
+	wal_compact(l->w, l->last);
+	l->base = l->last - 1;
+	log_close(l);
+	assert_int_equal(sh("cd '%s/log' && rm -f 0000000002.seg && "
+			    "touch 0000000001.seg 0000000003.seg",
+				 l->dir),
+		0);
+	log_open(l, false);
+	wait_for_keeper(l, "log/0000000003.seg", false);
+	assert_false(exists(l, "log/0000000001.seg"));
+	reopen(l);
+}
+
+/* The keeper was killed while it filled the file. A segment of that size would be refused. */
+static void a_short_spare_file_does_not_become_a_segment(void **state)
+{
+	struct log *l = *state;
+
+	log_open(l, true);
+	save_vote(l, 1, 1);
+	log_close(l);
+	assert_int_equal(sh("cd '%s/log' && truncate -s 8K spare-99.seg", l->dir), 0);
+	log_open(l, false);
+	assert_false(exists(l, "log/spare-99.seg"));
+	while (segments(l) < 4) {
+		append_durably(l, 10, 1, 2000);
+	}
+	reopen(l);
+}
+
 static void the_segment_size_may_change(void **state)
 {
 	struct log *l = *state;
@@ -411,9 +507,7 @@ static void a_start_that_was_killed_while_it_cleaned_up_is_repeated(void **state
 	log_open(l, true);
 	save_vote(l, 1, 1);
 	append_durably(l, 10, 1, 100);
-	while (sh("test -e '%s/log/0000000003.seg'", l->dir) != 0) {
-		(void)usleep(1000); /* the keeper has a thread of its own */
-	}
+	wait_for_keeper(l, "log/0000000003.seg", true);
 	log_close(l);
 	l->segment_bytes = 128 << 10;
 	unlinks_left = 1;
@@ -521,6 +615,25 @@ static void after_a_failed_write_nothing_is_durable_any_more(void **state)
 	assert_int_equal(l->durable, 10);
 	assert_int_equal(l->vote_term, 1);
 	assert_int_equal(l->reset, 0);
+}
+
+/* The writer must not wait for a segment that will never come. */
+static void a_failure_of_the_keeper_fails_the_log(void **state)
+{
+	struct log *l = *state;
+
+	log_open(l, true);
+	save_vote(l, 1, 1);
+	append_durably(l, 10, 1, 100);
+	other_errno = EIO;
+	append(l, 100, 1, 4000); /* more than the prepared segments take */
+	wait_durable(l);
+	log_close(l);
+	assert_int_equal(l->failed, EIO);
+	assert_int_equal(l->durable, 10);
+	other_errno = 0;
+	log_open(l, false);
+	assert_recovered(l, 10, true);
 }
 
 /* Mount a file system of `kb` KiB, in a mount namespace of our own; false: not permitted. */
@@ -670,6 +783,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		T(a_new_log_is_empty),
 		T(a_log_is_not_created_over_another),
+		T(a_log_is_not_created_over_the_vote_of_another),
 		T(an_absent_log_refuses),
 		T(an_unfinished_creation_is_begun_anew),
 		T(two_processes_do_not_share_a_log),
@@ -682,16 +796,21 @@ int main(void)
 		T(what_queues_up_becomes_durable_together),
 		T(a_generation_is_told_only_its_own),
 		T(truncated_entries_stay_away),
+		T(a_truncation_behind_the_end_changes_nothing),
 		T(a_reset_starts_behind_the_snapshot),
 		T(a_reset_to_a_later_term_can_be_opened),
 		T(compaction_lets_whole_segments_go),
 		T(a_removed_or_replaced_file_is_noticed),
+		T(a_moved_or_replaced_directory_is_noticed),
 		T(a_replaced_segment_counts_until_it_is_compacted),
 		T(files_behind_the_log_are_used_again),
+		T(a_gap_among_compacted_segments_does_no_harm),
+		T(a_short_spare_file_does_not_become_a_segment),
 		T(the_segment_size_may_change),
 		T(a_start_that_was_killed_while_it_cleaned_up_is_repeated),
 		T(any_history_is_read_back_as_it_was_written),
 		T(after_a_failed_write_nothing_is_durable_any_more),
+		T(a_failure_of_the_keeper_fails_the_log),
 		T(a_full_disk_is_seen_before_it_hurts),
 		T(a_reset_makes_room_on_a_disk_that_the_log_has_filled),
 		T(a_compaction_makes_room_for_the_entries_before_it),
