@@ -133,6 +133,38 @@ static void a_failed_write_can_be_repeated(void **state)
 	assert_int_equal(n->n_failed, 0);
 }
 
+/* Snapshots refer to that place, so it has to be durable without another one. */
+static void a_repair_makes_a_lost_directory_again_and_syncs_it(void **state)
+{
+	struct node *n = &((struct fixture *)*state)->ours;
+	const struct backlog_env env = snapshots_backlog_env(n->s);
+	char back[4] = "";
+
+	assert_int_equal(rmdir(chunk_path(n, "")), 0);
+	atomic_store(&datasyncs_begun, 0);
+	fail_call(&failing_write, 1, EIO);
+	assert_false(env.rewrite(env.ctx, 1, 100, "one", 4));
+	assert_true(env.rewrite(env.ctx, 1, 100, "two", 4));
+	settle(n);
+	assert_int_equal(atomic_load(&datasyncs_begun), 1);
+	assert_int_equal(env.read(env.ctx, 1, 100, back, 4), 0);
+	assert_string_equal(back, "two");
+	assert_int_equal(access(chunk_path(n, "1"), F_OK), 0);
+}
+
+/* After a crash, the snapshot before may be the newest again, and may refer to the file. */
+static void no_file_is_removed_before_the_name_of_the_snapshot_is_synced(void **state)
+{
+	struct node *n = &((struct fixture *)*state)->ours;
+	const struct backlog_env env = snapshots_backlog_env(n->s);
+
+	assert_true(env.write(env.ctx, 12, 0, "abc", 3));
+	fail_call(&failing_fsync, 1, EIO);
+	env.remove(env.ctx, 12);
+	settle(n);
+	assert_int_equal(access(chunk_path(n, "12"), F_OK), 0);
+}
+
 static void files_are_found_at_the_start_and_removed_on_request(void **state)
 {
 	struct node *n = &((struct fixture *)*state)->ours;
@@ -151,6 +183,21 @@ static void files_are_found_at_the_start_and_removed_on_request(void **state)
 	env.remove(env.ctx, 12);
 	settle(n);
 	assert_int_equal(access(chunk_path(n, "12"), F_OK), -1);
+}
+
+/* Not every file system can make a hole, so its own bytes are not compared. */
+static void a_hole_leaves_its_neighbours_alone(void **state)
+{
+	struct node *n = &((struct fixture *)*state)->ours;
+	const struct backlog_env env = snapshots_backlog_env(n->s);
+	char back[10] = "";
+
+	assert_true(env.write(env.ctx, 1, 0, "abcdefghi", 9));
+	env.punch(env.ctx, 1, 3, 3);
+	settle(n);
+	assert_int_equal(env.read(env.ctx, 1, 0, back, 9), 0);
+	assert_memory_equal(back, "abc", 3);
+	assert_memory_equal(back + 6, "ghi", 3);
 }
 
 static void another_node_gets_the_chunks_from_any_offset(void **state)
@@ -179,17 +226,46 @@ static void another_node_gets_the_chunks_from_any_offset(void **state)
 static void a_damaged_chunk_is_reported_and_not_sent(void **state)
 {
 	struct node *n = &((struct fixture *)*state)->ours;
-	int fd;
 
 	write_referring(n, NULL);
 	WAIT_FOR(n, n->n_done == 1);
-	fd = open(chunk_path(n, "1"), O_WRONLY | O_CLOEXEC);
-	assert_int_equal(pwrite(fd, "damage", 6, CHUNK_BYTES + 9), 6);
-	assert_int_equal(close(fd), 0);
+	overwrite(chunk_path(n, "1"), CHUNK_BYTES + 9);
 	read_chunk(n, 5, 0, 1u << 20);
 	assert_int_equal(n->chunk_error, -EAGAIN);
 	assert_int_equal(n->damaged_offset, CHUNK_BYTES);
 	assert_int_equal(n->n_failed, 0);
+}
+
+static void a_damaged_snapshot_is_reported_and_not_exported(void **state)
+{
+	static const struct {
+		const char *payload; /* begins with the length of its record */
+		off_t damage;        /* where the file is overwritten; 0: nowhere */
+	} rows[] = {
+		{"\377\377\377\377x", 0}, /* longer than any record */
+		{"\2\0\0\0x", 0},         /* ends within the record */
+		{"\1\0\0\0x", 50},        /* in the header */
+		{"\1\0\0\0x", 80},        /* in the block */
+	};
+	struct node *n = &((struct fixture *)*state)->ours;
+
+	for (uint64_t index = 1; index <= ARRAY_SIZE(rows); index++) {
+		const off_t damage = rows[index - 1].damage;
+		char name[SNAP_NAME_MAX];
+
+		begin(n, index);
+		snapshots_own_refers(n->s);
+		snapshots_own_append(n->s, rows[index - 1].payload, 5);
+		snapshots_own_finish(n->s);
+		WAIT_FOR(n, n->done_index == index);
+		snap_name((struct snap_id){index, 7}, name);
+		if (damage != 0) {
+			overwrite(path_of(n, name), damage);
+		}
+		read_chunk(n, index, 0, 1000);
+		assert_int_equal(n->chunk_error, -EUCLEAN);
+		assert_int_equal(n->damaged_index, index);
+	}
 }
 
 int main(void)
@@ -199,9 +275,13 @@ int main(void)
 		SNAP_TEST(a_failed_sync_ends_the_process_without_a_snapshot),
 		SNAP_TEST(two_processes_number_their_files_apart),
 		SNAP_TEST(a_failed_write_can_be_repeated),
+		SNAP_TEST(a_repair_makes_a_lost_directory_again_and_syncs_it),
+		SNAP_TEST(no_file_is_removed_before_the_name_of_the_snapshot_is_synced),
 		SNAP_TEST(files_are_found_at_the_start_and_removed_on_request),
+		SNAP_TEST(a_hole_leaves_its_neighbours_alone),
 		SNAP_TEST(another_node_gets_the_chunks_from_any_offset),
 		SNAP_TEST(a_damaged_chunk_is_reported_and_not_sent),
+		SNAP_TEST(a_damaged_snapshot_is_reported_and_not_exported),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -3,6 +3,32 @@
  */
 #include "tests/unit/io/snapshots_fixture.h"
 
+#include <endian.h>
+#include <xxhash.h>
+
+#include "daemon/disk/snapshots/file.h"
+
+/* If not NULL, the next read removes this file first. */
+static _Atomic(const char *) removed_by_read;
+
+ssize_t __real_pread(int fd, void *to, size_t len, off_t offset);
+ssize_t __wrap_pread(int fd, void *to, size_t len, off_t offset);
+ssize_t __wrap_pread64(int fd, void *to, size_t len, off_t offset);
+ssize_t __wrap_pread(int fd, void *to, size_t len, off_t offset)
+{
+	const char *path = atomic_exchange(&removed_by_read, NULL);
+
+	if (path != NULL) {
+		(void)snap_dir_remove(&(struct snap_dir){.fd = AT_FDCWD}, path);
+	}
+	return __real_pread(fd, to, len, offset);
+}
+
+ssize_t __wrap_pread64(int fd, void *to, size_t len, off_t offset)
+{
+	return __wrap_pread(fd, to, len, offset);
+}
+
 /* --- damage --------------------------------------------------------------------------------- */
 
 static void any_flipped_bit_is_found(void **state)
@@ -65,6 +91,62 @@ static void a_file_cut_anywhere_is_found(void **state)
 	free(file);
 }
 
+/* A record as snapshots/file.h describes it, whose data are numbers of 64 bits. */
+struct record {
+	uint32_t kind; /* 0: there is none */
+	uint32_t n;
+	uint64_t numbers[3];
+};
+
+static void write_records(const struct node *n, const char *name, const struct record *r)
+{
+	struct wire_buf file = {0};
+	uint64_t check = 0;
+
+	wire_buf_append(&file, "coordsnp", 8);
+	for (; r->kind != 0; r++) {
+		const uint32_t head[2] = {htole32(r->kind), htole32(8 * r->n)};
+		const uint64_t data[3] = {
+			htole64(r->numbers[0]), htole64(r->numbers[1]), htole64(r->numbers[2])};
+		const size_t len = r->n * sizeof data[0];
+
+		check = XXH3_64bits_withSeed(data, len, XXH3_64bits_withSeed(head, 8, check));
+		wire_buf_append(&file, head, sizeof head);
+		wire_buf_append(&file, &(uint64_t){htole64(check)}, 8);
+		wire_buf_append(&file, data, len);
+	}
+	write_file(n, name, file.data, file.len);
+	wire_buf_fini(&file);
+}
+
+static void whole_records_that_make_no_snapshot_are_refused(void **state)
+{
+	const struct record header = {1, 3, {SNAP_FORMAT, 50, 7}};
+	const struct record newer_header = {1, 3, {SNAP_FORMAT_REFERS + 1, 50, 7}};
+	const struct record block = {2, 1, {0}};
+	const struct record end = {3, 1, {8}};
+	const struct {
+		struct record records[5];
+		const char *error;
+	} rows[] = {
+		{{block, end}, "the header is missing"},
+		{{newer_header, block, end}, "in a format unknown to this one"},
+		{{header, block, header, end}, "a second header"},
+		{{header, end}, "the payload's length"},
+		{{header, block, block, end}, "the payload's length"},
+	};
+	struct node *n = &((struct fixture *)*state)->ours;
+
+	close_node(n);
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+		write_records(n, "50-7", rows[i].records);
+		assert_damaged(n, rows[i].error);
+	}
+	write_records(n, "50-7", (struct record[]){header, block, end, {0}});
+	open_node(n);
+	assert_int_equal(n->meta.payload_bytes, 8);
+}
+
 static void a_file_under_the_name_of_another_is_found(void **state)
 {
 	struct fixture *f = *state;
@@ -110,6 +192,30 @@ static void damage_after_the_start_is_found_by_loading(void **state)
 	free(file);
 }
 
+static void a_file_that_is_cut_while_it_is_loaded_is_found(void **state)
+{
+	struct node *n = &((struct fixture *)*state)->ours;
+
+	take_snapshot(n, 50, 1000);
+	assert_int_equal(snapshots_load(n->s, true, keep_piece, n, n->err, sizeof n->err), 1);
+	assert_int_equal(truncate(path_of(n, "50-7"), 1000), 0);
+	assert_int_equal(
+		snapshots_load(n->s, false, keep_piece, n, n->err, sizeof n->err), -EUCLEAN);
+	assert_non_null(strstr(n->err, "became shorter"));
+}
+
+/* A replaced snapshot shrinks after its removal, so the reader sees a wrong length. */
+static void a_file_that_is_removed_while_a_peer_reads_it_is_stale(void **state)
+{
+	struct node *n = &((struct fixture *)*state)->ours;
+
+	take_snapshot(n, 50, 1100000);
+	atomic_store(&removed_by_read, path_of(n, "50-7"));
+	read_chunk(n, 50, 0, 100);
+	assert_int_equal(n->chunk_error, -ESTALE);
+	assert_int_equal(n->chunk_len, 0);
+}
+
 static int refuse_piece(void *ctx, const void *data, size_t len)
 {
 	return -EPROTO;
@@ -139,6 +245,7 @@ static void leftovers_are_removed_and_strangers_left_alone(void **state)
 	write_file(&f->ours, "tmp-leader", file, len);  /* whole, and yet not published */
 	write_file(&f->ours, "49-7", "older", 5);
 	write_file(&f->ours, "051-7", "not a name of ours", 18);
+	write_file(&f->ours, "60-7.old", "a copy", 6);
 	write_file(&f->ours, "notes", "somebody's", 10);
 	open_node(&f->ours);
 	assert_int_equal(f->ours.meta.index, 50);
@@ -146,6 +253,7 @@ static void leftovers_are_removed_and_strangers_left_alone(void **state)
 	assert_false(exists(&f->ours, "tmp-leader"));
 	assert_false(exists(&f->ours, "49-7"));
 	assert_true(exists(&f->ours, "051-7"));
+	assert_true(exists(&f->ours, "60-7.old"));
 	assert_true(exists(&f->ours, "notes"));
 	free(file);
 }
@@ -264,6 +372,18 @@ static void a_failing_disk_of_the_receiver_is_the_end(void **state)
 	free(file);
 }
 
+static void a_failure_during_the_close_is_not_reported(void **state)
+{
+	struct fixture *f = *state;
+
+	fail_call(&failing_write, 1, EIO);
+	begin(&f->ours, 50);
+	append(&f->ours, 100, 1);
+	close_node(&f->ours);
+	assert_int_equal(f->ours.n_events, 0);
+	assert_int_equal(count_files(&f->ours), 0);
+}
+
 static void after_a_failure_nothing_happens_any_more(void **state)
 {
 	struct fixture *f = *state;
@@ -280,6 +400,8 @@ static void after_a_failure_nothing_happens_any_more(void **state)
 	begin(&f->ours, 51);
 	snapshots_receive(f->ours.s, 1, 60, 7, 0, "x", 1, false);
 	snapshots_read(f->ours.s, 2, 50, 0, 1);
+	snapshots_check(f->ours.s, true);
+	snapshots_check_chunks(f->ours.s, &(struct chunk_place){.file = 1, .len = 1}, 1);
 	settle(&f->ours);
 	assert_int_equal(f->ours.n_events, events);
 }
@@ -290,9 +412,12 @@ int main(void)
 		SNAP_TEST(any_flipped_bit_is_found),
 		SNAP_TEST(the_place_of_the_damage_is_named),
 		SNAP_TEST(a_file_cut_anywhere_is_found),
+		SNAP_TEST(whole_records_that_make_no_snapshot_are_refused),
 		SNAP_TEST(a_file_under_the_name_of_another_is_found),
 		SNAP_TEST(an_older_one_is_no_substitute_for_a_damaged_one),
 		SNAP_TEST(damage_after_the_start_is_found_by_loading),
+		SNAP_TEST(a_file_that_is_cut_while_it_is_loaded_is_found),
+		SNAP_TEST(a_file_that_is_removed_while_a_peer_reads_it_is_stale),
 		SNAP_TEST(a_refused_piece_ends_the_loading),
 		SNAP_TEST(leftovers_are_removed_and_strangers_left_alone),
 		SNAP_TEST(a_failing_sync_of_the_file_is_the_end),
@@ -303,6 +428,7 @@ int main(void)
 		SNAP_TEST(a_file_system_that_cannot_flush_a_part_will_do),
 		SNAP_TEST(a_stalled_disk_is_not_left_alone_for_long),
 		SNAP_TEST(a_failing_disk_of_the_receiver_is_the_end),
+		SNAP_TEST(a_failure_during_the_close_is_not_reported),
 		SNAP_TEST(after_a_failure_nothing_happens_any_more),
 	};
 

@@ -127,6 +127,9 @@ struct node {
 	uint64_t total;
 	int chunk_error;
 
+	unsigned n_checked;
+	bool more_to_check;
+
 	unsigned n_failed;
 	uint64_t damaged_index, damaged_offset;
 	int failed_error;
@@ -209,6 +212,15 @@ static inline void on_chunk_damaged(void *ctx, uint64_t file, uint64_t offset)
 	((struct node *)ctx)->damaged_offset = offset;
 }
 
+static inline void on_checked(void *ctx, bool more)
+{
+	struct node *n = ctx;
+
+	n->n_events++;
+	n->n_checked++;
+	n->more_to_check = more;
+}
+
 static inline void on_failed(void *ctx, int error, const char *text)
 {
 	struct node *n = ctx;
@@ -239,6 +251,7 @@ static inline int try_open(struct node *n)
 		.chunk = on_chunk,
 		.damaged = on_damaged,
 		.chunk_damaged = on_chunk_damaged,
+		.checked = on_checked,
 		.failed = on_failed,
 	};
 
@@ -333,6 +346,14 @@ static inline void write_file(const struct node *n, const char *name, const void
 	assert_non_null(f);
 	assert_int_equal(fwrite(data, 1, len, f), len);
 	assert_int_equal(fclose(f), 0);
+}
+
+static inline void overwrite(const char *path, off_t offset)
+{
+	const int fd = open(path, O_WRONLY | O_CLOEXEC);
+
+	assert_int_equal(pwrite(fd, "damage", 6, offset), 6);
+	assert_int_equal(close(fd), 0);
 }
 
 /* --- verbs ----------------------------------------------------------------------------------- */

@@ -153,6 +153,31 @@ static void an_aborted_snapshot_leaves_nothing(void **state)
 	assert_int_equal(f->ours.n_done, 0);
 }
 
+static void the_reserve_gets_the_wanted_size_if_the_disk_has_room(void **state)
+{
+	static const struct {
+		uint64_t wanted;
+		off_t bytes; /* -1: there is no file */
+	} steps[] = {
+		{8192, 8192},
+		{20000, 20000},
+		{20000, 20000},
+		{UINT64_C(1) << 62, 20000},
+		{4096, 4096},
+		{0, -1},
+	};
+	struct node *n = &((struct fixture *)*state)->ours;
+
+	for (size_t i = 0; i < ARRAY_SIZE(steps); i++) {
+		struct stat st = {.st_size = -1};
+
+		snapshots_reserve(n->s, steps[i].wanted);
+		settle(n);
+		(void)stat(path_of(n, "../" SNAP_RESERVE), &st);
+		assert_int_equal(st.st_size, steps[i].bytes);
+	}
+}
+
 static void closing_gives_up_what_is_being_written(void **state)
 {
 	struct fixture *f = *state;
@@ -161,6 +186,7 @@ static void closing_gives_up_what_is_being_written(void **state)
 	begin(&f->ours, 5);
 	append(&f->ours, 1000000, 1);
 	snapshots_receive(f->ours.s, 2, 9, 7, 0, "x", 1, false);
+	snapshots_receive(f->ours.s, 2, 9, 7, 1, "y", 1, false); /* waits behind the first */
 	snapshots_read(f->ours.s, 2, 5, 0, 100);
 	events = f->ours.n_events;
 	close_node(&f->ours);
@@ -425,6 +451,7 @@ int main(void)
 		SNAP_TEST(a_second_begin_drops_an_unfinished_one),
 		SNAP_TEST(a_snapshot_that_is_being_published_is_not_dropped),
 		SNAP_TEST(an_aborted_snapshot_leaves_nothing),
+		SNAP_TEST(the_reserve_gets_the_wanted_size_if_the_disk_has_room),
 		SNAP_TEST(closing_gives_up_what_is_being_written),
 		SNAP_TEST(a_snapshot_is_transferred_chunk_by_chunk),
 		SNAP_TEST(a_chunk_that_does_not_follow_is_answered_with_what_would),
