@@ -169,6 +169,7 @@ unit_tests = [
   ['input/rights', 'core'],
   ['input/stderr', 'ctl'],
   ['input/time', 'core'],
+  ['io/backup', 'io'],
   ['io/backup_parts', 'io'],
   ['io/chunk_files', 'io', snapshots_wrap + ['-Wl,--wrap=fdatasync']],
   ['io/client_token', 'io'],
