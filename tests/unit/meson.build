@@ -203,6 +203,7 @@ unit_tests = [
   ['io/snapshots', 'io', snapshots_wrap],
   ['io/snapshots_check', 'io', snapshots_wrap],
   ['io/snapshots_damage', 'io', snapshots_wrap + ['-Wl,--wrap=pread,--wrap=pread64']],
+  ['io/space', 'io'],
   ['io/standby', 'daemon', [], ['../../daemon/supervision/journal_file.c', '../../daemon/supervision/standby.c']],
   ['io/supervisors', 'all'],
   ['io/textfile', 'io'],

@@ -16,6 +16,7 @@
 
 #include <cmocka.h>
 
+#include "common/format.h"
 #include "include/coordfs/util.h"
 #include "daemon/disk/identity.h"
 #include "daemon/server/server.h"
@@ -284,6 +285,84 @@ static void nonsense_in_an_identity_is_refused(void **state)
 	}
 }
 
+/* Each bad row differs from a good one in one way. */
+static void nonsense_among_owners_and_moves_is_refused(void **state)
+{
+#define MOVE(id, addr, numbers) "{\"id\":" id ",\"addr\":" addr numbers "}"
+#define NUMBERS(move, arrived) ",\"move\":" move ",\"arrived\":" arrived
+#define GOOD_NUMBERS NUMBERS("\"b\"", "\"a\"")
+#define GOOD_MOVE MOVE("1", "\"a:1\"", GOOD_NUMBERS)
+#define OWNER(id, uuid) "{\"id\":" id ",\"uuid\":\"" uuid "\"}"
+	static const struct {
+		const char *name, *value;
+		int result;
+	} rows[] = {
+		{"moves", "[" GOOD_MOVE "]", 0},
+		{"moves", "7", -EUCLEAN},
+		{"moves", "[" GOOD_MOVE "," GOOD_MOVE "]", -EUCLEAN},
+		{"moves", "[" MOVE("0", "\"a:1\"", GOOD_NUMBERS) "]", -EUCLEAN},
+		{"moves", "[" MOVE("1", "7", GOOD_NUMBERS) "]", -EUCLEAN},
+		{"moves", "[" MOVE("1", "\"a:1\"", NUMBERS("11", "\"a\"")) "]", -EUCLEAN},
+		{"moves", "[" MOVE("1", "\"a:1\"", NUMBERS("\"bx\"", "\"a\"")) "]", -EUCLEAN},
+		{"moves", "[" MOVE("1", "\"a:1\"", NUMBERS("\"b\"", "\"\"")) "]", -EUCLEAN},
+		{"moves", "[" MOVE("1", "\"a:1\"", NUMBERS("\"0\"", "\"0\"")) "]", -EUCLEAN},
+		{"moves", "[" MOVE("1", "\"a:1\"", NUMBERS("\"b\"", "\"c\"")) "]", -EUCLEAN},
+		{"owners", "[" OWNER("1", UUID) "]", 0},
+		{"owners", "7", -EUCLEAN},
+		{"owners", "[" OWNER("0", UUID) "]", -EUCLEAN},
+		{"owners", "[" OWNER("1", "0001") "]", -EUCLEAN},
+	};
+
+	for (size_t k = 0; k < ARRAY_SIZE(rows); k++) {
+		struct identity i = {0};
+
+		write_file("identity", FORMAT(512, "{\"%s\":%s,%s", rows[k].name, rows[k].value,
+					       &IDENTITY("1", UUID, "true", SERVER)[1]));
+		assert_int_equal(identity_load(dir, &i, err, ERR_BYTES), rows[k].result);
+		identity_fini(&i);
+	}
+}
+
+static void owner_beyond_the_limit_is_refused(void **state)
+{
+	const struct node_owner owner = {.id = 9};
+	const struct tracer nobody = {0};
+	struct identity i;
+
+	store_node_3();
+	assert_int_equal(identity_load(dir, &i, err, ERR_BYTES), 0);
+	while (i.n_owners < ARRAY_SIZE(i.owners) - 1) {
+		i.owners[i.n_owners++] = owner;
+	}
+	assert_int_equal(identity_add_owner(dir, &i, &owner, &nobody), 0);
+	assert_int_equal(identity_add_owner(dir, &i, &owner, &nobody), -ENOBUFS);
+	identity_fini(&i);
+	assert_int_equal(identity_load(dir, &i, err, ERR_BYTES), 0);
+	assert_int_equal(i.n_owners, ARRAY_SIZE(i.owners));
+	identity_fini(&i);
+}
+
+/* Otherwise the node would act on an owner or a move that it forgets at its next start. */
+static void change_that_cannot_be_stored_is_undone(void **state)
+{
+	struct raft_server self = {.id = 3, .addr = "new:1", .move = 5, .arrived = 5};
+	const struct raft_config moves = {1, &self};
+	const struct tracer nobody = {0};
+	struct identity i;
+
+	store_node_3();
+	assert_int_equal(identity_load(dir, &i, err, ERR_BYTES), 0);
+	assert_int_equal(identity_set_moves(dir, &i, &moves, &nobody), 0);
+	make_dir("identity.tmp");
+	self.move = self.arrived = 6;
+	assert_int_equal(identity_set_moves(dir, &i, &moves, &nobody), -EISDIR);
+	assert_int_equal(identity_arrived(&i), 5);
+	assert_int_equal(
+		identity_add_owner(dir, &i, &(struct node_owner){.id = 9}, &nobody), -EISDIR);
+	assert_int_equal(i.n_owners, 2);
+	identity_fini(&i);
+}
+
 static void identity_that_cannot_be_written_says_so(void **state)
 {
 	struct identity i = {.id = 1};
@@ -380,6 +459,9 @@ int main(void)
 		AT(condemned_directory_is_refused_for_good),
 		AT(damaged_identity_is_refused),
 		AT(nonsense_in_an_identity_is_refused),
+		AT(nonsense_among_owners_and_moves_is_refused),
+		AT(owner_beyond_the_limit_is_refused),
+		AT(change_that_cannot_be_stored_is_undone),
 		AT(identity_that_cannot_be_written_says_so),
 		AT(new_directory_needs_to_be_told_what_it_is),
 		AT(log_without_an_identity_is_refused),
