@@ -219,7 +219,7 @@ unit_tests = [
   ['fs/delivery', 'fs'],
   ['fs/exits', 'fs'],
   ['fs/flock_local', 'core'],
-  ['fs/guard', 'fs'],
+  ['fs/guard', 'fs', ['-Wl,--wrap=uv_now']],
   ['fs/guard_socket', 'fs'],
   ['fs/inode_filter', 'fs'],
   ['fs/ids', 'fs'],

@@ -118,6 +118,7 @@ static void room_for_a_holder_is_enough_for_a_successor(void **state)
 	assert_int_not_equal(holders_set(next, 0, &task, &task, NULL), 0);
 	assert_int_not_equal(holders_set(next, 0, &task, &task, NULL), 0);
 	assert_int_equal(f->shared->n_holders, slots);
+	holders_free(TAKE(next));
 	holders_free(next);
 }
 
@@ -132,8 +133,11 @@ static void a_full_table_takes_no_holder(void **state)
 		assert_int_equal(slot, i);
 	}
 	assert_int_equal(hold(f, 0, &task), 0);
+	assert_false(holders_reserve(f->table));
 	assert_int_equal(hold(f, slot, &task), slot);
 	holders_remove(f->table, &slot);
+	assert_true(holders_reserve(f->table));
+	assert_false(holders_reserve(f->table)); /* the only free slot is promised */
 	assert_int_equal(hold(f, 0, &task), JOURNAL_HOLDERS_MAX);
 }
 
@@ -326,6 +330,73 @@ static void the_guard_tells_when_coordd_hangs_and_ends_with_it(void **state)
 	assert_int_equal(f->slots[slot].signalled_ms, 0);
 	assert_int_equal(kill(stranger, SIGKILL), 0);
 	expect_signal(stranger, SIGKILL);
+}
+
+static struct journal *journal_of(int fd)
+{
+	struct journal *j;
+
+	assert_int_equal(journal_open(fd, &j), 0);
+	return j;
+}
+
+/* The lease is over, and the holder is this process. A successor's guard decides about it now. */
+static void a_replaced_guard_ends_without_a_signal(void **state)
+{
+	struct fixture *f = *state;
+	struct guard g = {.journal = f->journal, .generation = 1, .listener = -1, .mount = 0};
+	struct core_task self;
+	uint64_t until_ms;
+
+	task_of((uint32_t)getpid(), &self);
+	(void)hold(f, 0, &self);
+	f->shared->signo = SIGCONT;
+	f->shared->lease.guard_ms = 1;
+	f->shared->generation = 2;
+	assert_false(guard_turn(&g, &until_ms));
+	assert_int_equal(f->shared->signalled_ms, 0);
+	assert_false(f->shared->lost);
+}
+
+/* The lease never ends, so a guard that stood by would not return. */
+static void only_one_guard_of_a_generation_stands_by(void **state)
+{
+	struct fixture *f = *state;
+	struct flock first = {.l_type = F_WRLCK, .l_start = 7, .l_len = 1};
+	int second;
+
+	f->shared->generation = 7;
+	f->shared->lease.guard_ms = UINT64_MAX;
+	need(fcntl(journal_fd(f->journal), F_OFD_SETLK, &first) == 0, "F_OFD_SETLK");
+	second = open(FORMAT(32, "/proc/self/fd/%d", journal_fd(f->journal)), O_RDWR);
+	assert_int_equal(guard_stand_by(journal_of(second), "/test"), 0);
+}
+
+/* No coordd is left that could log them. */
+static void a_guard_logs_its_misses_when_it_ends(void **state)
+{
+	struct fixture *f = *state;
+	struct guard g = GUARD_NONE;
+	const int log = memfd_create("log", 0), saved = dup(STDERR_FILENO);
+	char text[256] = "";
+
+	g.journal = journal_of(dup(journal_fd(f->journal)));
+	f->shared->misses = (struct journal_misses){.n_unsearched = 2, .unsearched_pid = 77};
+	assert_int_equal(dup2(log, STDERR_FILENO), STDERR_FILENO);
+	guard_end_watch(&g, "/test");
+	assert_int_equal(dup2(saved, STDERR_FILENO), STDERR_FILENO);
+	assert_true(pread(log, text, sizeof text - 1, 0) > 0);
+	assert_string_equal(text, GUARD_NAME ": /test: fs.not_searched processes=2 pid=77\n");
+	assert_int_equal(close(log) | close(saved), 0);
+}
+
+static void a_guard_without_a_journal_does_not_start(void **state)
+{
+	char *argv[GUARD_ARGS + 1] = {(char[]){GUARD_NAME}, (char[]){"/test"},
+		FORMAT(16, "%d", memfd_create("no journal", 0))};
+
+	assert_int_equal(guard_main(1, argv), 1);
+	assert_int_equal(guard_main(GUARD_ARGS, argv), 1);
 }
 
 /* A process, its child, and the child's child, which all have a file open. */
@@ -853,11 +924,31 @@ static void losses_that_share_a_search_reach_their_processes_and_no_others(void 
 	}
 }
 
+static uint64_t skipped_ms;  /* of the loop's clock; its timers do not see them */
+static uint64_t lifetime_ms; /* that the next guard seems to have had */
+
+uint64_t __real_uv_now(const uv_loop_t *loop);
+uint64_t __wrap_uv_now(const uv_loop_t *loop);
+uint64_t __wrap_uv_now(const uv_loop_t *loop)
+{
+	return __real_uv_now(loop) + skipped_ms;
+}
+
 static void count_ends(void *ctx, enum trace_level level, const char *event, const char *kv)
 {
 	(void)level;
 	(void)kv;
-	*(unsigned *)ctx += strcmp(event, "guard.ended") == 0;
+	if (strcmp(event, "guard.ended") == 0) {
+		++*(unsigned *)ctx;
+		skipped_ms += lifetime_ms;
+	}
+}
+
+static void get_delay(uv_handle_t *handle, void *ret_ms)
+{
+	if (handle->type == UV_TIMER) {
+		*(uint64_t *)ret_ms = uv_timer_get_due_in((uv_timer_t *)handle);
+	}
 }
 
 /* Guards of this test end at once: see main(). */
@@ -880,6 +971,32 @@ static void a_guard_that_cannot_run_is_started_less_and_less_often(void **state)
 		(void)uv_run(&loop, UV_RUN_ONCE);
 	}
 	assert_true(uv_now(&loop) - begin >= 100 + 200 + 400);
+	guard_keeper_close(k);
+	(void)uv_run(&loop, UV_RUN_DEFAULT);
+	assert_int_equal(uv_loop_close(&loop), 0);
+}
+
+/* Nobody signals the holders until the next guard runs. */
+static void a_guard_that_has_run_for_a_minute_is_replaced_soon(void **state)
+{
+	unsigned ends = 0;
+	const struct guard_options o = {.journal = ((struct fixture *)*state)->journal,
+		.dir = "/test",
+		.signo = SIGTERM,
+		.trace = {count_ends, &ends, TRACE_WARN}};
+	uint64_t delay_ms = UINT64_MAX;
+	struct guard_keeper *k;
+	uv_loop_t loop;
+
+	assert_int_equal(uv_loop_init(&loop), 0);
+	k = guard_keeper_open(&loop, &o);
+	while (ends < 2) {
+		lifetime_ms = ends == 1 ? 60000 : 0;
+		(void)uv_run(&loop, UV_RUN_ONCE);
+	}
+	lifetime_ms = 0;
+	uv_walk(&loop, get_delay, &delay_ms);
+	assert_in_range(delay_ms, 0, 100);
 	guard_keeper_close(k);
 	(void)uv_run(&loop, UV_RUN_DEFAULT);
 	assert_int_equal(uv_loop_close(&loop), 0);
@@ -956,6 +1073,10 @@ int main(int argc, char **argv)
 		CASE(the_guard_keeps_the_mount_until_the_session_is_lost),
 		CASE(holders_of_a_node_that_gives_up_are_told_at_once),
 		CASE(the_guard_tells_when_coordd_hangs_and_ends_with_it),
+		CASE(a_replaced_guard_ends_without_a_signal),
+		CASE(only_one_guard_of_a_generation_stands_by),
+		CASE(a_guard_logs_its_misses_when_it_ends),
+		cmocka_unit_test(a_guard_without_a_journal_does_not_start),
 		CASE(only_those_with_the_open_file_of_the_holder_are_told),
 		CASE(later_opens_with_the_id_of_the_holder_do_not_hide_it),
 		CASE(the_same_number_on_another_device_is_another_file),
@@ -963,6 +1084,7 @@ int main(int argc, char **argv)
 		CASE(a_command_that_waits_for_the_lock_of_its_parent_is_spared),
 		CASE(without_a_record_the_open_file_is_found_at_the_holder),
 		CASE(a_guard_that_cannot_run_is_started_less_and_less_often),
+		CASE(a_guard_that_has_run_for_a_minute_is_replaced_soon),
 		cmocka_unit_test(an_open_during_a_search_makes_no_sharer_and_hides_none),
 		cmocka_unit_test(sharers_are_found_on_both_sides_of_the_openers_pid),
 		cmocka_unit_test(a_signal_counts_for_one_pid_and_one_start_time),
