@@ -7,6 +7,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include <errno.h>
 #include <linux/capability.h>
 #include <linux/kcmp.h>
 #include <poll.h>
@@ -17,6 +18,7 @@
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <string.h>
@@ -804,6 +806,44 @@ static void a_process_without_a_free_descriptor_signals_holder_and_commands(void
 	family_wait(&family);
 }
 
+/* Replaces the one of libc, by which a search tells a dead mount from a living one. */
+int fstatfs(int fd, struct statfs *st)
+{
+	errno = ENOTCONN;
+	return -1;
+}
+
+/* No signal is sent here. Each row is an open file that the journal has when the mount dies. */
+static void a_dead_mount_loses_the_locks_that_no_guard_has_signalled(void **state)
+{
+	static const struct {
+		bool holds;
+		uint64_t signalled_ms;
+		size_t n_found;
+	} rows[] = {{true, 0, 3}, {true, DUE, 0}, {false, 0, 0}};
+	struct fixture *f = *state;
+
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+		struct signaller s = {.journal = f->journal};
+		struct family family;
+		size_t n_found = 0;
+		uint32_t slot;
+
+		family_start(&family, reopen(new_file(), O_RDWR));
+		family.open.holds = rows[i].holds;
+		slot = holders_set_open(f->table, 0, &family.open, family.inos);
+		f->slots[slot - 1].signalled_ms = rows[i].signalled_ms;
+		(void)signaller_search(&s, true);
+		for (uint32_t pid; signaller_next(&s, &pid);) {
+			n_found += pid != 0;
+		}
+		(void)signaller_end(&s);
+		holders_remove(f->table, &slot);
+		family_has_no_signal(&family);
+		assert_int_equal(n_found, rows[i].n_found);
+	}
+}
+
 /* Each family begins after the last loss. While the first search lasts, all later losses share one.
  */
 static void a_lock_that_is_younger_than_a_search_is_found(void **state)
@@ -1091,6 +1131,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(a_loss_during_a_search_is_signalled_anew),
 		CASE(processes_that_may_have_no_signal_are_logged),
 		CASE(a_process_without_a_free_descriptor_signals_holder_and_commands),
+		CASE(a_dead_mount_loses_the_locks_that_no_guard_has_signalled),
 		cmocka_unit_test_setup_teardown(
 			a_lock_that_is_younger_than_a_search_is_found, setup, teardown),
 		cmocka_unit_test_setup_teardown(

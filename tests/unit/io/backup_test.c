@@ -506,6 +506,22 @@ static void a_snapshot_that_refers_to_chunk_files_is_not_a_backup(void **state)
 	node_free(n);
 }
 
+/* Otherwise the next attempt would find the directory not empty. */
+static void a_restore_that_fails_removes_its_chunk_files(void **state)
+{
+	struct node *n = node_new_at(0);
+	const char *dir = PATH_IN(n->log->dir, "restored");
+	uint64_t id;
+
+	(void)push_long_jobs(n);
+	encode_state(n, state_snapshot_begin(n->f->state));
+	cut_last_byte(n);
+	write_snapshot(n);
+	assert_refused(n, restore(n, dir, &id), -EBADMSG, DAMAGED);
+	assert_int_equal(access(dir, F_OK), -1);
+	node_free(n);
+}
+
 /* A backup only reads the node's files. The chunk is still in memory, so its jobs are not lost. */
 static void a_damaged_place_is_not_written_again(void **state)
 {
@@ -575,6 +591,7 @@ int main(void)
 		cmocka_unit_test(the_log_counts_only_if_it_continues_the_snapshot),
 		cmocka_unit_test(a_command_for_a_lost_job_needs_a_salvage),
 		cmocka_unit_test(a_snapshot_that_refers_to_chunk_files_is_not_a_backup),
+		cmocka_unit_test(a_restore_that_fails_removes_its_chunk_files),
 		cmocka_unit_test(a_damaged_place_is_not_written_again),
 		cmocka_unit_test(the_parts_of_a_queue_have_all_jobs_or_end_with_an_error),
 	};

@@ -19,6 +19,7 @@
 #include "common/format.h"
 #include "include/coordfs/util.h"
 #include "daemon/disk/identity.h"
+#include "daemon/disk/mount_record.h"
 #include "daemon/server/server.h"
 
 #define ERR_BYTES 1024
@@ -371,6 +372,19 @@ static void identity_that_cannot_be_written_says_so(void **state)
 	assert_non_null(strstr(err, "/nonexistent/dir/identity"));
 }
 
+static void mount_point_counts_only_while_it_is_recorded(void **state)
+{
+	const struct tracer nobody = {0};
+
+	assert_true(mount_record_store(dir, "/mnt/a", &nobody));
+	make_dir("mount-point.tmp");
+	assert_false(mount_record_store(dir, "/mnt/b", &nobody));
+	assert_false(mount_record_is(dir, "/mnt/b"));
+	assert_true(mount_record_is(dir, "/mnt/a"));
+	mount_record_remove(dir);
+	assert_false(mount_record_is(dir, "/mnt/a"));
+}
+
 /* --- starting ---------------------------------------------------------------------------- */
 
 /* Start a server in a child process, whose end closes everything that the server had open. */
@@ -463,6 +477,7 @@ int main(void)
 		AT(owner_beyond_the_limit_is_refused),
 		AT(change_that_cannot_be_stored_is_undone),
 		AT(identity_that_cannot_be_written_says_so),
+		AT(mount_point_counts_only_while_it_is_recorded),
 		AT(new_directory_needs_to_be_told_what_it_is),
 		AT(log_without_an_identity_is_refused),
 		AT(log_that_was_lost_is_refused),
