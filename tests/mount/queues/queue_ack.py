@@ -227,6 +227,19 @@ def a_pool_that_is_stopped_again_and_again_loses_nothing():
     assert set(done + jobs()) == set(map(str, range(next(numbers))))
 
 
+def in_the_plain_queue_an_exit_with_0_ends_the_job_of_a_waiting_thread():
+    def service():
+        thread = threading.Thread(target=read, args=(worker(""),))
+        thread.start()
+        push("unseen")
+        thread.join()
+
+    set_up()
+    assert os.waitpid(in_child(service), 0)[1] == 0
+    until(lambda: jobs() == [])
+    assert jobs("@dead") == []
+
+
 def a_worker_under_a_fast_timer_gets_its_jobs():
     """Python repeats each read. The owner of the queue is stopped most of the time, so a round trip outlasts the timer."""
     set_up()

@@ -30,6 +30,9 @@ poll_reports_the_next_job_only_after_fsync() { try; }
 
 a_pool_that_is_stopped_again_and_again_loses_nothing() { try; }
 
+# Checks J45.
+in_the_plain_queue_an_exit_with_0_ends_the_job_of_a_waiting_thread() { try; }
+
 a_worker_under_a_fast_timer_gets_its_jobs() { try; }
 
 # across COMMAND...: the worker of this case stops in the middle, and goes on after the command.
@@ -85,6 +88,7 @@ run_cases \
 	fsync_fails_if_the_job_is_no_longer_the_workers \
 	poll_reports_the_next_job_only_after_fsync \
 	a_pool_that_is_stopped_again_and_again_loses_nothing \
+	in_the_plain_queue_an_exit_with_0_ends_the_job_of_a_waiting_thread \
 	a_worker_under_a_fast_timer_gets_its_jobs \
 	a_job_is_acknowledged_after_a_restart \
 	a_job_is_acknowledged_after_a_kill \
