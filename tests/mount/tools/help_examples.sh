@@ -224,6 +224,7 @@ those_that_run_the_cluster_work() {
 	wait_until 10 members 'length == 2'
 	example "token revoke"
 	expect_failure prints "token list" '^farm '
+	machine_down 3 # the client of that token
 	example leave 2
 	wait_until 10 members 'length == 1'
 	secret=$(on 1 cat /etc/coordfs/secret)
