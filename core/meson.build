@@ -120,7 +120,6 @@ core_sources = files(
   'node/view.c',
   'queues/ack.c',
   'queues/batch.c',
-  'queues/confirm.c',
   'queues/count.c',
   'queues/delivery.c',
   'queues/ended.c',

@@ -6,7 +6,6 @@
  *   pop*.c      the consumer's side: pops of this node's front-ends; pop.h lists the files
  *   batch.c     pops that are joined to a first one, and end with it
  *   ack.c       acknowledged messages, until the log has removed them
- *   confirm.c   acks whose callers wait for the log
  *   owner.c     the owner's side: decides which consumer gets which message
  *   delivery.c  the owner's records of waiting consumers and of messages in flight
  *   timers.c    the owner ends the delays of messages
@@ -516,8 +515,6 @@ void acks_decided(struct node *n, uint64_t queue);
 bool acks_are_piled_up(const struct node *n);
 void acks_tick(struct node *n);
 void acks_turn(struct node *n);
-
-/* confirm.c */
 /* Does nothing if nobody waits for the pop's ack. */
 void confirmation_decide(const struct core_pop *p, enum status st);
 void confirmations_failed(struct node *n, const struct queue_event *e);
@@ -525,8 +522,6 @@ void confirmations_restored(struct node *n);
 void confirmations_tick(struct node *n);
 bool confirmations_answer(struct node *n);
 void confirmations_fini(struct node *n);
-
-/* ack.c: messages that are leaving */
 /* Count the pop's message in queues->leaving, or stop that. Repeated calls change nothing. */
 void leaving_begin(struct node *n, struct core_pop *p);
 void leaving_end(struct node *n, struct core_pop *p);

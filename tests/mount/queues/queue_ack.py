@@ -241,7 +241,7 @@ def in_the_plain_queue_an_exit_with_0_ends_the_job_of_a_waiting_thread():
 
 
 def a_worker_under_a_fast_timer_gets_its_jobs():
-    """Python repeats each read. The owner of the queue is stopped most of the time, so a round trip outlasts the timer."""
+    """Python repeats each read. The queue's owner is stopped most of the time, so a round trip outlasts the timer."""
     set_up()
     status = json.loads(Path(f"{CLUSTER}/mnt2/status/queues").read_text())
     owner = next(q["owner"] for q in status["queues"] if q["name"] == CASE)

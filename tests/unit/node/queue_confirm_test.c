@@ -1,6 +1,6 @@
 /*
  * queue_confirm_test.c - an ack is confirmed only if the log has ended the job by it:
- * core/queues/confirm.c.
+ * core/queues/ack.c.
  */
 #include "core/base/base.h"
 #include "tests/unit/node/queue_node_fixture.h"
