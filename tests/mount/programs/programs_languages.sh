@@ -205,7 +205,7 @@ the_node_pool_works_as_printed() { pool_works js; }
 takes_a_lock_and_replaces_a_value() { # LANGUAGE
 	local token
 
-	build "$1" lock
+	build "$1" "lock-$1"
 	echo 6 >"$(mnt 2)/cache/release"
 	hold first 2 release
 	start
