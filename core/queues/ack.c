@@ -170,9 +170,10 @@ void acks_turn(struct node *n)
 
 /* --- acks whose callers wait ---------------------------------------------------------------- */
 
-/* The log ignores the ack of a delivery that it has failed before, and the ack's command does not
- * say so. But this node sees every such failure, in the order of the log. So an ack is confirmed if
- * its command is applied first. Whatever else ends the pop, or may hide a failure, is ST_LOST. */
+/* The log ignores the ack of a delivery that it has failed or removed before, and the ack's command
+ * does not say so. But this node sees each such event, in the order of the log. So an ack is
+ * confirmed if its command is applied first. Whatever else ends the pop, or may hide such an event,
+ * is ST_LOST. */
 struct core_confirmation {
 	struct core_confirmation *prev, *next; /* queues->confirmations */
 	struct core_pop *pop;                  /* borrowed; NULL: `status` is decided */
@@ -235,12 +236,16 @@ void core_confirmation_forget(struct core *c, struct core_confirmation *k)
 	free(k);
 }
 
-void confirmations_failed(struct node *n, const struct queue_event *e)
+void confirmations_event(struct node *n, const struct queue_event *e)
 {
 	struct core_confirmation *k;
 
+	if (e->kind != QUEUE_FAILED && e->kind != QUEUE_LEFT) {
+		return;
+	}
 	DL_FOREACH (n->queues->confirmations, k) {
-		if (k->pop != NULL && k->pop->id == e->id && k->pop->attempt <= e->attempt) {
+		if (k->pop != NULL && k->pop->id == e->id &&
+			(e->kind == QUEUE_LEFT || k->pop->attempt <= e->attempt)) {
 			decide(k, ST_LOST);
 		}
 	}

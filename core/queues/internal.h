@@ -517,7 +517,7 @@ void acks_tick(struct node *n);
 void acks_turn(struct node *n);
 /* Does nothing if nobody waits for the pop's ack. */
 void confirmation_decide(const struct core_pop *p, enum status st);
-void confirmations_failed(struct node *n, const struct queue_event *e);
+void confirmations_event(struct node *n, const struct queue_event *e);
 void confirmations_restored(struct node *n);
 void confirmations_tick(struct node *n);
 bool confirmations_answer(struct node *n);

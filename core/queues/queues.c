@@ -21,11 +21,11 @@ void queues_event(struct node *n, const struct queue_event *e)
 	owner_event(n, e);
 	timers_event(n, e);
 	watches_event(n, e);
+	confirmations_event(n, e);
 	if (e->kind == QUEUE_REMOVED) {
 		pops_queue_removed(n, e->queue->serial);
 	} else if (e->kind == QUEUE_FAILED) {
 		pops_failed(n, e);
-		confirmations_failed(n, e);
 	} else if (e->kind == QUEUE_LEFT && n->o.client) {
 		pops_removed(n, e);
 	} else if (e->kind == QUEUE_CHANGED && e->n > 0 && !n->o.client) {

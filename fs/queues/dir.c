@@ -24,9 +24,9 @@ static const struct {
 } views[] = {
 	{"@peek", QUEUE_PEEK, true},
 	{"@batch@drain", QUEUE_BATCH_DRAIN, true},
-	{"@ack@drain", QUEUE_ACK_DRAIN, true},
+	{"@ack@drain", QUEUE_ACK_DRAIN, false},
 	{"@drain", QUEUE_DRAIN, true},
-	{"@ack", QUEUE_ACK, true},
+	{"@ack", QUEUE_ACK, false},
 	{"@batch", QUEUE_BATCH, true},
 	{"@taken", QUEUE_TAKEN, false},
 	{"@delayed", QUEUE_DELAYED, false},

@@ -554,10 +554,11 @@ void core_pop_ack_with(struct core *c, struct core_pop *pop, const struct core_r
 struct core_confirmation;
 
 /*
- * core_pop_ack() for a single pop, without delay and with an answer.
+ * core_pop_ack() for a single pop, without delay and with an answer. Not for dead letters: a client
+ * does not hear when they are requeued.
  *
  * ST_OK       the log has ended the message by this ack, after the earlier changes of values
- * ST_LOST     the delivery has failed, as by the queue's timeout; or that cannot be known
+ * ST_LOST     the delivery has failed, or the message was removed; or that cannot be known
  * ST_TIMEOUT  nothing is known after `timeo`; the ack may still happen
  */
 struct core_confirmation *core_pop_confirm(

@@ -92,6 +92,31 @@ static void a_failure_that_reaches_the_log_first_wins(void **state)
 	assert_int_equal(depth(w, leader), 1);
 }
 
+static void so_does_a_removal(void **state)
+{
+	struct world *w = *state;
+	struct one job, answer, removal = {0};
+	const uint64_t leader = leader_of(w);
+	uint64_t id;
+
+	take_job(w, &job);
+	id = first_message(w, leader, serial(w, leader)).public_id;
+	cut(w, leader, here);
+	notice(w, leader);
+	(void)core_queue_move(core_at(w, leader),
+		&(struct core_move){.queue = serial(w, leader), .ids = &id, .n = 1}, on_done,
+		&removal);
+	flush(w, leader);
+	settle(w);
+	assert_answer(&removal, ST_OK);
+	(void)confirm(w, &job, &answer);
+	flush(w, here);
+	assert_none(&answer);
+	heal(w);
+	pass(w, 1000);
+	assert_answer(&answer, ST_LOST);
+}
+
 static void a_lost_write_fails_the_job(void **state)
 {
 	struct world *w = *state;
@@ -140,6 +165,7 @@ int main(void)
 		queue_test(the_answer_waits_for_the_log_but_for_no_tick),
 		queue_test(a_job_that_has_timed_out_is_not_confirmed),
 		queue_test(a_failure_that_reaches_the_log_first_wins),
+		queue_test(so_does_a_removal),
 		queue_test(a_lost_write_fails_the_job),
 		queue_test(a_node_that_is_cut_off_confirms_nothing),
 		queue_test(the_ack_goes_on_if_nobody_waits),
