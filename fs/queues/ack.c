@@ -10,6 +10,7 @@
 #include <inttypes.h>
 
 #include "fs/queues/queue.h"
+#include "fs/takeover/saved.h"
 
 bool queue_ack_refuses_read(struct queue_handle *h)
 {
@@ -28,6 +29,14 @@ bool queue_ack_refuses_read(struct queue_handle *h)
 			"queue once for each job that runs at a time");
 	}
 	return true;
+}
+
+/* The journal keeps a description only after a request that succeeds, and an attribute names none.
+ */
+void queue_ack_job_is_over(struct queue_handle *h)
+{
+	h->lost = false;
+	save_object(h->fs, h->inode->inode.id, h->id, 0);
 }
 
 static void answer(struct queue_handle *h, int error)
@@ -68,11 +77,12 @@ void queue_fsync(struct fs *fs, fuse_req_t req, struct inode *inode, struct fuse
 	} else if (queue_pop_is_read(h)) {
 		h->fsync = req;
 		h->confirmation = core_pop_confirm(fs->o.core, queue_pop_take(h), confirmed, h);
+		queue_ack_job_is_over(h);
 		timeout_begin(fs, &h->fsync_timeout, req, overdue, h);
 	} else if (queue_pop_has_begun(h)) {
 		(void)fuse_reply_err(req, EINVAL); /* the worker has seen only a part of the job */
 	} else {
-		h->lost = false;
+		queue_ack_job_is_over(h);
 		(void)fuse_reply_err(req, EIO); /* the caller may be gone */
 	}
 }

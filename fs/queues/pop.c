@@ -29,7 +29,6 @@
 #include "fs/base/status_errno.h"
 #include "fs/base/timeout.h"
 #include "fs/queues/queue.h"
-#include "fs/takeover/saved.h"
 
 /* Limits of the stock: messages, and the time to read them, so that other readers do not wait long
  * for it. Arbitrary; a round trip between nodes takes as long as some ten reads. */
@@ -150,17 +149,17 @@ bool queue_pop_has(const struct queue_handle *h)
 
 bool queue_pop_nack(struct queue_handle *h, uint64_t delay_ms)
 {
+	const bool has_message = queue_pop_has_begun(h);
+
+	if (has_message) {
+		return_stock(h); /* the failed message must not be read after newer ones */
+		first_fails(h, delay_ms, queue_track(&h->tracker, DELIVERY_NACK));
+		queue_poke(h); /* return_stock() has returned what poll(2) waits for */
+	}
 	if (queue_needs_ack(h)) {
-		h->lost = false;
-		save_object(h->fs, h->inode->inode.id, h->id, 0);
+		queue_ack_job_is_over(h);
 	}
-	if (!queue_pop_has_begun(h)) {
-		return false;
-	}
-	return_stock(h); /* the failed message must not be read after newer ones */
-	first_fails(h, delay_ms, queue_track(&h->tracker, DELIVERY_NACK));
-	queue_poke(h); /* return_stock() has returned what poll(2) waits for */
-	return true;
+	return has_message;
 }
 
 struct core_pop *queue_pop_take(struct queue_handle *h)
@@ -562,7 +561,7 @@ static void read_cancel(struct queue_read *r)
 	struct core_queue_info info;
 
 	read_refuse(r, EINTR);
-	if (h->reads != NULL || h->items == NULL || queue_pop_has_begun(h)) {
+	if (h->reads != NULL || h->items == NULL || queue_pop_has_begun(h) || awaits_rate(h)) {
 		return;
 	}
 	if (waits && !h->items->held && h->items->how == CORE_POP_WAITS) {

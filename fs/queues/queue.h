@@ -415,6 +415,8 @@ static inline bool queue_needs_ack(const struct queue_handle *h)
 
 /* Must a read fail, because the last job is not acknowledged? Then this logs it. */
 bool queue_ack_refuses_read(struct queue_handle *h);
+/* The worker has tried to end its job, so it may read the next one, also after a kill. */
+void queue_ack_job_is_over(struct queue_handle *h);
 void queue_fsync(struct fs *fs, fuse_req_t req, struct inode *inode, struct fuse_file_info *fi);
 void queue_ack_close(struct queue_handle *h);
 
