@@ -2,10 +2,10 @@
 
 import errno
 import itertools
-import json
 import os
 import select
 import signal
+import subprocess
 import sys
 import threading
 from pathlib import Path
@@ -13,6 +13,7 @@ from pathlib import Path
 from waiting import LIMIT_S, until
 
 CLUSTER, CASE = sys.argv[1:3]
+COORDCTL = Path(os.environ["COORDFS_COORDD"]).with_name("coordctl")
 
 
 def queue(node, view=""):
@@ -27,6 +28,10 @@ def set_up(**settings):
     queue(2).touch()
     for name, value in settings.items():
         os.setxattr(queue(2), f"user.coordfs.{name}", str(value).encode())
+
+
+def purge():
+    subprocess.run([COORDCTL, "--socket", f"{CLUSTER}/node2/http.sock", "queue", "purge", CASE], check=True)
 
 
 def worker(view="@ack", flags=0, node=1):
@@ -97,11 +102,8 @@ def each_end_without_fsync_gives_the_job_back():
         push(name)
         assert os.waitpid(in_child(work, name), 0)[1] == (signal.SIGKILL if name == "kill" else 0), name
         until(lambda: name in jobs("@dead"))
-
-    fd = worker("@dead@ack")
-    while read(fd):
-        os.fsync(fd)
-    assert jobs("@dead") == jobs() == []
+    assert jobs() == []
+    assert error_of(worker, "@dead@ack") == "EINVAL"
 
 
 def a_read_before_fsync_fails_and_takes_nothing():
@@ -240,39 +242,68 @@ def in_the_plain_queue_an_exit_with_0_ends_the_job_of_a_waiting_thread():
     assert jobs("@dead") == []
 
 
-def a_worker_under_a_fast_timer_gets_its_jobs():
-    """Python repeats each read. The queue's owner is stopped most of the time, so a round trip outlasts the timer."""
-    set_up()
-    status = json.loads(Path(f"{CLUSTER}/mnt2/status/queues").read_text())
-    owner = next(q["owner"] for q in status["queues"] if q["name"] == CASE)
-    server = f"{CLUSTER}/node-server{owner}" if os.environ.get("COORDFS_ON_CLIENTS") else f"{CLUSTER}/node{owner}"
-    pid = int(Path(server, "coordd.pid").read_text())
-
-    def slow_down():
-        while True:
-            os.kill(pid, signal.SIGSTOP)
-            select.select([], [], [], 0.02)
-            os.kill(pid, signal.SIGCONT)
-            select.select([], [], [], 0.001)
-
+def interrupt_each(seconds):
+    """Python repeats a read that was interrupted."""
     signal.signal(signal.SIGALRM, lambda *_: None)
-    for view in "", "@drain", "@batch", "@ack":
-        push(*range(10))
+    signal.setitimer(signal.ITIMER_REAL, seconds, seconds)
+
+
+def a_worker_under_a_fast_timer_gets_its_jobs():
+    """Each turn of the queue's owner takes many times as long as the timer."""
+
+    def work(view):
         fd, got = worker(view, node=owner % 3 + 1), []
-        brake = in_child(slow_down)
-        signal.setitimer(signal.ITIMER_REAL, 0.0005, 0.0005)
+        interrupt_each(0.001)
+        while len(got) < 3:
+            got += read(fd).split()
+            os.fsync(fd)
+        assert got == ["a", "b", "c"], got
+
+    set_up()
+    owner = int(os.getxattr(queue(2), "user.coordfs.owner"))
+    server = f"node-server{owner}" if os.environ.get("COORDFS_ON_CLIENTS") else f"node{owner}"
+    pid, sends = Path(CLUSTER, server, "coordd.pid").read_text().strip(), "write,writev,sendmsg,sendto"
+    with subprocess.Popen(["strace", "-p", pid, "-e", f"trace={sends}", "-e", f"inject={sends}:delay_enter=10000",
+                           "-o", "/dev/null"], stderr=subprocess.PIPE) as brake:
         try:
-            while len(got) < 10:
-                got += read(fd).split()
-                os.fsync(fd)
+            assert b"attached" in brake.stderr.readline()
+            for view in "", "@drain", "@batch", "@ack":
+                push(*"abc")
+                assert os.waitpid(in_child(work, view), 0)[1] == 0, view
+                until(lambda: jobs() == [])
         finally:
-            signal.setitimer(signal.ITIMER_REAL, 0)
-            os.kill(brake, signal.SIGKILL)
-            os.waitpid(brake, 0)
-            os.kill(pid, signal.SIGCONT)
-        assert got == list(map(str, range(10))), (view, got)
-        queue(2).unlink()
-        os.close(fd)
+            brake.terminate()
+
+
+def a_drain_that_waits_for_the_rate_ends_under_a_timer():
+    def remove_the_last_job():
+        until(lambda: os.getxattr(queue(2), "user.coordfs.consumers") == b"1")
+        purge()
+
+    set_up(rate="1/h")
+    push("first", "withheld")
+    fd = worker("@ack@drain")
+    assert read(fd) == "first\n"
+    os.fsync(fd)
+    remover = in_child(remove_the_last_job)
+    interrupt_each(0.1)
+    assert read(fd) == ""
+    interrupt_each(0)
+    assert os.waitpid(remover, 0)[1] == 0
+
+
+def a_worker_goes_on_after_a_failed_job_and_a_kill():
+    push("refused", "removed")
+    set_up(max_deliveries=1)
+    refused, removed = worker(), worker()
+    assert read(refused) == "refused\n" and read(removed) == "removed\n"
+    nack(refused)
+    purge()
+    until(lambda: queue(1, "@peek").read_text() == "")
+    assert error_of(os.fsync, removed) == "EIO"
+    pause()
+    push("a", "b")
+    assert read(refused) + read(removed) == "a\nb\n"
 
 
 def a_job_is_acknowledged_after_a_restart():

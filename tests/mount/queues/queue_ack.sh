@@ -35,6 +35,8 @@ in_the_plain_queue_an_exit_with_0_ends_the_job_of_a_waiting_thread() { try; }
 
 a_worker_under_a_fast_timer_gets_its_jobs() { try; }
 
+a_drain_that_waits_for_the_rate_ends_under_a_timer() { try; }
+
 # across COMMAND...: the worker of this case stops in the middle, and goes on after the command.
 across() {
 	local name=${FUNCNAME[1]} pid input
@@ -63,6 +65,8 @@ a_job_is_acknowledged_after_a_restart() { across mc restart 1; }
 
 a_job_is_acknowledged_after_a_kill() { across kill_and_start; }
 
+a_worker_goes_on_after_a_failed_job_and_a_kill() { across kill_and_start; }
+
 a_job_that_went_with_the_session_is_not_taken_for_the_next() { across lose_the_session_and_restart; }
 
 # Checks J44.
@@ -90,8 +94,10 @@ run_cases \
 	a_pool_that_is_stopped_again_and_again_loses_nothing \
 	in_the_plain_queue_an_exit_with_0_ends_the_job_of_a_waiting_thread \
 	a_worker_under_a_fast_timer_gets_its_jobs \
+	a_drain_that_waits_for_the_rate_ends_under_a_timer \
 	a_job_is_acknowledged_after_a_restart \
 	a_job_is_acknowledged_after_a_kill \
+	a_worker_goes_on_after_a_failed_job_and_a_kill \
 	a_job_that_went_with_the_session_is_not_taken_for_the_next \
 	the_end_and_the_writes_of_a_job_outlast_its_machine \
 	fsync_fails_without_a_majority
