@@ -409,7 +409,9 @@ unsigned jobs_delivered(struct sim_actor *a, const struct core_message *m)
 	unsigned index = index_of(s, job);
 
 	check_delivery(a, job, index, m);
-	jobs_check_unconfirmed(s, job);
+	if (m->deliveries >= job->confirmed_attempt) { /* an earlier one may come late: J17 */
+		jobs_check_unconfirmed(s, job);
+	}
 	jobs_check_first(a, job);
 	jobs_check_time(a, job, m);
 	jobs_check_key_is_free(a, job);
