@@ -25,16 +25,15 @@ a_move_is_refused_while_a_server_is_older() {
 	grep 'node 2 runs an older release' "$work/said"
 }
 
-servers_that_were_renumbered_before_their_upgrade_find_each_other() {
+# The client knows only the address of the third server, so it has none until that is upgraded.
+renumbered_servers_find_each_other_and_shut_an_older_one_out() {
 	stop 1 2 3
 	start 1 --listen "$(place 4)"
 	start 2 --listen "$(place 5)"
 	wait_until 20 ctl members move 2 "$(place 5)"
 	ctl members move 1 "$(place 4)"
 	wait_until 30 briefly_on 1 put kept again
-}
 
-an_older_server_is_shut_out_until_it_is_upgraded() {
 	old start 3
 	wait_until 20 grep 'peer.refused id=3 .*status=426' "$cluster/node1/coordd.log"
 	stop 3
@@ -49,7 +48,6 @@ an_older_client_learns_the_addresses() {
 
 run_cases \
 	a_move_is_refused_while_a_server_is_older \
-	servers_that_were_renumbered_before_their_upgrade_find_each_other \
-	an_older_server_is_shut_out_until_it_is_upgraded \
+	renumbered_servers_find_each_other_and_shut_an_older_one_out \
 	an_older_client_learns_the_addresses \
 	all_stop_cleanly
