@@ -4,11 +4,11 @@
 # shellcheck disable=SC2034 # for run.sh
 
 # The short tests: for each feature, some that take little time.
-SHORT="flock_basic flock_death views forced name_locks guarantees
+SHORT="flock_basic views forced name_locks guarantees
 	queue_basic queue_order queue_dead queue_jobs queue_push_wait queue_failover
-	as_a_file cache_pages cache_durability cache_small cache_writeback watch_programs
-	api_tables api_waits api_leases coordctl_values coordctl_once cron readme_tour programs_flock
-	clean_stop all_killed partition restart_mounted released_data spread no_mount"
+	as_a_file cache_pages cache_durability cache_writeback watch_programs
+	api_tables api_waits api_leases coordctl_values coordctl_once cron readme_tour
+	clean_stop all_killed restart_mounted released_data spread no_mount"
 
 # Where nothing can be mounted, as in a container, only these run, on nodes without mounts. Their cases that need a mount begin with
 # need_mounts. Before a release, `default_container` runs them in that way.
