@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# scenarios.sh - measures locks, queues and values under load, and draws charts and a table for docs/reference/benchmarks.md.
+# scenarios.sh - measures locks, queues and values under load, and draws charts and a table for docs/reference/choosing.md.
 #
 # Each round grows one cluster from one node to seven, then measures values without the kernel's page cache, and
 # Redis, etcd and NATS. Rounds are repeated until the time is up, so that a busy moment of the machine affects
@@ -22,7 +22,7 @@ usage() {
 usage: bench/scenarios.sh [OPTIONS]
 
 Builds coordfs, measures locks, queues and values of clusters with 1 to 7 nodes, for ten minutes, and draws
-the charts of docs/reference/benchmarks.md. If redis-server, etcd, or nats-server with libnats-dev is installed, it is measured in
+the charts of docs/reference/choosing.md. If redis-server, etcd, or nats-server with libnats-dev is installed, it is measured in
 the same rounds. Nothing else should run meanwhile.
 
 options:
@@ -30,7 +30,7 @@ options:
   --quick         one round of very short measures: does everything work? Keeps nothing without --docs
   --minutes N     make as many rounds as fit into N minutes, and at least one; default 10
   --draw          measure nothing: draw the charts again from DIR/pictures/*.txt
-  --docs DIR      where DIR/pictures/ and the table in DIR/reference/benchmarks.md are written; default docs
+  --docs DIR      where DIR/pictures/ and the table in DIR/reference/choosing.md are written; default docs
   --dir DIR       where the work directory is made, on a real disk; default /var/tmp
   --build DIR     build there, and keep it; default inside the work directory
   --port PORT     the first of 64 ports on 127.0.0.1 that are used; default 7601

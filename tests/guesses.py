@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Checks that each guess has a row in include/coordfs/guess.h, is counted somewhere, has a test of its counter,
-and has an entry in docs/reference/guesses.md that names the files that count it."""
+and has an entry in docs/internals/guesses.md that names the files that count it."""
 import re
 import sys
 from pathlib import Path
@@ -51,10 +51,10 @@ def main():
     assert len(list(planted)) == 11, "the check misses a fault"
     sources = {str(path): path.read_text(encoding="utf-8") for folder in FOLDERS for path in Path(folder).rglob("*.c")}
     table, page = (Path(path).read_text(encoding="utf-8")
-                   for path in ["include/coordfs/guess.h", "docs/reference/guesses.md"])
+                   for path in ["include/coordfs/guess.h", "docs/internals/guesses.md"])
     tests = "".join(path.read_text(encoding="utf-8") for pattern in ["unit/*/*_test.c", "mount/*/*.sh", "mount/*/*.py"]
                     for path in Path("tests").glob(pattern))
-    sys.exit("\n".join(f"docs/reference/guesses.md: {fault}" for fault in faults(table, page, sources, tests)) or None)
+    sys.exit("\n".join(f"docs/internals/guesses.md: {fault}" for fault in faults(table, page, sources, tests)) or None)
 
 
 main()

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""describe.py BUILD [--check] - writes the request schemas of openapi.json, and the table of roles in tokens.md,
+"""describe.py BUILD [--check] - writes the request schemas of openapi.json, and the table of roles in access.md,
 from common/routes.def as BUILD has compiled it. With --check, it only names the files that are out of date.
 """
 import json
@@ -100,7 +100,7 @@ def with_roles(text: str, routes: list[Json]) -> str:
         paths = ", ".join(f"`{route['path']}`" for route in routes if route["role"] == role)
         text, found = re.subn(rf"^(\| `{role}` \|[^|]*\|) `/.*", rf"\1 {paths} |", text, flags=re.M)
         if found != 1:
-            sys.exit(f"tokens.md: the table of roles needs one row for {role}")
+            sys.exit(f"access.md: the table of roles needs one row for {role}")
     return text
 
 
@@ -109,7 +109,7 @@ def main() -> None:
         sys.exit(__doc__)
     routes = json.loads(subprocess.check_output([f"{sys.argv[1]}/tests/mount/mount_tables"]))["routes"]
     stale = []
-    for name, rewrite in ("api/pages/openapi.json", with_schemas), ("docs/reference/tokens.md", with_roles):
+    for name, rewrite in ("api/pages/openapi.json", with_schemas), ("docs/reference/access.md", with_roles):
         old = (SOURCE / name).read_text(encoding="utf-8")
         new = rewrite(old, routes)
         if new != old and sys.argv[2:]:

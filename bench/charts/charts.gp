@@ -1,4 +1,4 @@
-# charts.gp - draws the charts of docs/reference/benchmarks.md for draw.sh, with the parts of parts.gp.
+# charts.gp - draws the charts of docs/reference/choosing.md for draw.sh, with the parts of parts.gp.
 
 # --- locks beside other systems -----------------------------------------------------------------
 

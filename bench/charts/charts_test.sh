@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# charts_test.sh - checks that the table and the captions of docs/reference/benchmarks.md match docs/pictures/*.txt, and
+# charts_test.sh - checks that the table and the captions of docs/reference/choosing.md match docs/pictures/*.txt, and
 # that the charts can be drawn, also without other systems.
 
 set -euo pipefail
@@ -38,20 +38,20 @@ printf '%s\n' '# a b' 'a lock_4c 2 us 1 3 5' 'a lock_16c 5 us 4 6 5' 'a lock_xc 
 [ "$(awk -v names=',c lock_4c,b lock_4c' -f "$here/points.awk" "$work/few")" = '2 8 7 9' ] || fail "wrong points of a list"
 
 mkdir "$work/pictures" "$work/reference"
-cp "$docs/reference/benchmarks.md" "$work/reference"
+cp "$docs/reference/choosing.md" "$work/reference"
 cp "$docs"/pictures/*.txt "$work/pictures"
 draw
-cmp "$docs/reference/benchmarks.md" "$work/reference/benchmarks.md" || fail "the table is not that of the figures: run bench/scenarios.sh --draw"
+cmp "$docs/reference/choosing.md" "$work/reference/choosing.md" || fail "the table is not that of the figures: run bench/scenarios.sh --draw"
 # The figures of a row in the README are cells of one row of a table, in the same order.
 sed -n '/^## How fast/,/^!/p' "$docs/../README.md" | grep '^|' | tail -n +3 >"$work/rows"
 while read -r row; do
 	cells=$(grep -o -E '[0-9][0-9.,]*( us| ms|/s)' <<<"$row" | sed 's/\./\\./g; s/.*/| & .*/' | tr -d '\n') || fail "no figure in $row"
-	grep -q "^|[^|]*$cells" "$work/reference/benchmarks.md" || fail "the README has figures that docs/reference/benchmarks.md has not: $row"
+	grep -q "^|[^|]*$cells" "$work/reference/choosing.md" || fail "the README has figures that docs/reference/choosing.md has not: $row"
 done <"$work/rows"
 while read -r picture; do
 	python3 -c 'import sys, xml.dom.minidom as xml; xml.parse(sys.argv[1])' "$work/$picture" || fail "$picture is no SVG"
 	! grep -q -E 'rgb\( *1, *2, *3\)' "$work/$picture" || fail "$picture has text that dark pages do not show"
-done < <(grep -o 'pictures/[a-z-]*\.svg' "$work/reference/benchmarks.md")
+done < <(grep -o 'pictures/[a-z-]*\.svg' "$work/reference/choosing.md")
 shapes 0 # if new figures miss a shape, then its caption has to change with them
 ! grep '^left out' "$work/shapes" || fail "the figures lack what a caption speaks of: measure with Redis, etcd and NATS"
 

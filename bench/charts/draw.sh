@@ -2,7 +2,7 @@
 # draw.sh DOCS - draws charts of the results of bench/scenarios.sh.
 #
 # DOCS/pictures/figures.txt and growth.txt have the results as lines `WHO METRIC MEDIAN UNIT LEAST MOST ROUNDS`; either may
-# be missing. The charts are written to the same directory, and the table in DOCS/reference/benchmarks.md is replaced.
+# be missing. The charts are written to the same directory, and the table in DOCS/reference/choosing.md is replaced.
 
 set -euo pipefail
 
@@ -32,7 +32,7 @@ done
 
 [ -f "$out/figures.txt" ] || exit 0
 table=$(awk -f "$here/table.awk" "$out/figures.txt")
-if [ -f "$1/reference/benchmarks.md" ]; then
-	sed -i -e '/^<!-- table -->/r /dev/stdin' -e '/^<!-- table -->/,/^<!-- end -->/{//!d}' "$1/reference/benchmarks.md" <<<"$table"
+if [ -f "$1/reference/choosing.md" ]; then
+	sed -i -e '/^<!-- table -->/r /dev/stdin' -e '/^<!-- table -->/,/^<!-- end -->/{//!d}' "$1/reference/choosing.md" <<<"$table"
 fi
 printf '%s\n' "$table"

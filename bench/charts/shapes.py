@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""shapes.py - checks that a run of bench/scenarios.sh has the shapes that the captions of benchmarks.md describe.
+"""shapes.py - checks that a run of bench/scenarios.sh has the shapes that the captions of choosing.md describe.
 
 usage: shapes.py FIGURES...
 

@@ -1,4 +1,4 @@
-# table.awk - makes the tables of docs/reference/benchmarks.md from the figures of bench/scenarios.sh.
+# table.awk - makes the tables of docs/reference/choosing.md from the figures of bench/scenarios.sh.
 
 function duration(us) {
 	return us >= 1000 ? sprintf("%.1f ms", us / 1000) : sprintf(us >= 10 ? "%.0f us" : "%.2f us", us)

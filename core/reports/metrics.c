@@ -508,7 +508,7 @@ static void put_http_failures(struct scrape *s)
 
 #define FIGURE(field) .put = put_figure, .figure = offsetof(struct figures, field)
 
-/* tests/unit/node/problem_table_test.c compares docs/reference/health.md with these rows. */
+/* tests/unit/node/problem_table_test.c compares docs/reference/monitoring.md with these rows. */
 static const struct metric metrics[] = {
 	{{"info", "version", "gauge", "Always 1."}, .put = put_info},
 	{{"problem", "problem, and node, queue, lock, key, host, token or setting", "gauge",

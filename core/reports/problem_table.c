@@ -39,7 +39,7 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"which it waits. If they are well, report a bug with the file of `coordctl debug`",
 		.cause = "a request has waited for the cluster or Redis for 10 s (or half of "
 			 "`--timeo`, if that is less), and no other problem explains it",
-		.see = "reference/health.md#requests-that-hang"},
+		.see = "reference/monitoring.md#requests-that-hang"},
 	[PROBLEM_MEMBER_DEAD] = {"member_dead", "node", "node", PROBLEM_CRITICAL, SEEN_BY_ALL,
 		"CoordfsMemberDead", "1m", "it is down or cut off, and has no session",
 		"start coordd there, or replace or remove the node",
@@ -50,13 +50,13 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"run `coordctl status` on the node that does not reach it",
 		.cause = "some node does not reach a member that has a session, or that was "
 			 "started with other `--peers`",
-		.see = "reference/repairs.md#a-node-is-not-reached"},
+		.see = "reference/recovery.md#a-node-is-not-reached"},
 	[PROBLEM_MEMBER_FORWARDED] = {"member_forwarded", "node", "node", PROBLEM_WARNING,
 		SEEN_BY_ALL, "CoordfsMemberForwarded", "5m", "is reached only through a third node",
 		"open its port to all other nodes, or repair the network between them",
 		.cause = "two nodes have not reached each other for 3 seconds. A third one "
 			 "forwards their channel, so work goes on while that node runs",
-		.see = "reference/repairs.md#a-node-is-not-reached"},
+		.see = "reference/recovery.md#a-node-is-not-reached"},
 	[PROBLEM_MEMBER_UNDIALABLE] = {"member_undialable", "node", "node", PROBLEM_WARNING,
 		SEEN_BY_ALL, "CoordfsMemberUndialable", "5m", "cannot be dialled at its address",
 		"check its name in DNS, its firewall and its --listen. If the name has a new IP "
@@ -67,14 +67,14 @@ static const struct problem_row rows[PROBLEMS_] = {
 		.cause = "a node has a channel to a voter, but has failed three times in a row to "
 			 "open another one. Clients may not reach that voter either, and two such "
 			 "voters cannot reach each other",
-		.see = "reference/repairs.md#a-node-is-not-reached"},
+		.see = "reference/recovery.md#a-node-is-not-reached"},
 	[PROBLEM_SINGLE_SERVER] = {"single_server", "cluster", "node", PROBLEM_WARNING,
 		SEEN_BY_MACHINE, "CoordfsSingleServer", "5m",
 		"the client reaches only one server, and would lose the tree with it",
 		"let that client resolve the names of all servers, and open their ports to it",
 		.cause = "a client has failed three times in a row to connect to any other live "
 			 "server than its own",
-		.see = "reference/clients.md#a-client-must-reach-several-servers"},
+		.see = "reference/machines.md#a-client-must-reach-several-servers"},
 	[PROBLEM_CATCHING_UP] = {"catching_up", "node", "node", PROBLEM_WARNING, SEEN_BY_ALL,
 		"CoordfsNodeBehind", "5m", "is catching up",
 		"wait. If there is no progress, check its disk and its link to the leader",
@@ -133,7 +133,7 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"disk",
 		.cause = "a node has found damage in its backlog or snapshot, and has not repaired "
 			 "it yet",
-		.see = "reference/repairs.md#messages-are-damaged-or-lost"},
+		.see = "reference/recovery.md#messages-are-damaged-or-lost"},
 	[PROBLEM_STALLED] = {"stalled", "damage", "node", PROBLEM_CRITICAL, SEEN_BY_MACHINE,
 		"CoordfsStalled", "30s",
 		"the node applies nothing, as the log needs messages that are damaged on its disk",
@@ -141,7 +141,7 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"read them. If the files are gone for good, give the messages up with `coordctl "
 		"salvage`",
 		.cause = "damage has kept a node from applying the log for a second",
-		.see = "reference/repairs.md#the-nodes-are-stalled"},
+		.see = "reference/recovery.md#the-nodes-are-stalled"},
 	[PROBLEM_STATE_DIFFERS] = {"state_differs", "damage", "node", PROBLEM_CRITICAL,
 		SEEN_BY_MACHINE, "CoordfsStateDiffers", "0s",
 		"the data differs from that of other servers",
@@ -149,13 +149,13 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"the status says that no majority tells which server is right, replace none yet",
 		.cause = "at the same place in the log, a server has had other values, queues or "
 			 "locks than the others",
-		.see = "reference/repairs.md#a-server-has-other-data"},
+		.see = "reference/recovery.md#a-server-has-other-data"},
 	[PROBLEM_MESSAGES_LOST] = {"messages_lost", "lost messages", "queue", PROBLEM_CRITICAL,
 		SEEN_BY_ALL, "CoordfsMessagesLost", "0s", "no node can read some of its messages",
 		"put the files of backlog/ back, or give the messages up with `coordctl queue skip "
 		"NAME`",
 		.cause = "no member can read some messages of a queue. Clients show only `damage`",
-		.see = "reference/repairs.md#messages-are-damaged-or-lost"},
+		.see = "reference/recovery.md#messages-are-damaged-or-lost"},
 	[PROBLEM_BACKUP_FAILED] = {"backup_failed", "backup", "node", PROBLEM_WARNING,
 		SEEN_BY_MACHINE, "CoordfsBackupFailed", "0s", "the last backup has failed",
 		"remove the cause, and run `coordctl backup FILE` on that node again",
@@ -174,7 +174,7 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"HTTP tokens",
 		.cause = "90 % of the quota of a token are used. Each node reports the tokens of "
 			 "the cluster and of its own file, and a client its own token",
-		.see = "reference/tokens.md#rules-for-tokens"},
+		.see = "reference/access.md#rules-for-tokens"},
 	[PROBLEM_STORE_FAULT] = {"store_fault", "store", "node", PROBLEM_CRITICAL, SEEN_BY_MACHINE,
 		"CoordfsStoreFault", "30s", "Redis cannot be used",
 		"check Redis, and the options of that node that begin with --store",
@@ -251,7 +251,7 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"use Linux 6.15 or later, or remove the cause that `coordctl status` names. Until "
 		"then, use `coordctl queue run`, or begin workers with `exec < QUEUE`",
 		.cause = "the kernel hides the exit statuses of workers",
-		.see = "reference/systems.md#the-kernel"},
+		.see = "reference/machines.md#the-kernel"},
 	[PROBLEM_NO_DESCENDANTS] = {"no_descendants", "kernel", "node", PROBLEM_CRITICAL,
 		SEEN_BY_MACHINE, "CoordfsNoDescendants", "0s",
 		"coordd cannot find the processes that have inherited a lock: when the lock is "
@@ -276,7 +276,7 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"remove the cause that `coordctl status` names, and restart coordd. Or accept "
 		"this with `-o nokcache`",
 		.cause = "Yama does not let coordd trace programs",
-		.see = "reference/systems.md#security-policies"},
+		.see = "reference/machines.md#security-policies"},
 	[PROBLEM_NO_INOTIFY] = {"no_inotify", "kernel", "node", PROBLEM_NOTICE, SEEN_BY_MACHINE,
 		"CoordfsNoInotify", "0s", "inotify does not report all changes from other machines",
 		"remove the cause that `coordctl status` names: run coordd as root, and give "

@@ -33,12 +33,12 @@ const struct log_row fatal_rows[] = {
 		"install the package fuse3, and let the user of coordd use `/dev/fuse` and write "
 		"to the mount point. For a user other than root, `-o allow_other` needs "
 		"`user_allow_other` in `/etc/fuse.conf`",
-		.see = "reference/systems.md#security-policies"},
+		.see = "reference/machines.md#security-policies"},
 	{"the kernel's FUSE", "fatal",
 		"the kernel, or a sandbox that stands in for it, does not pass locks on to coordd, "
 		"or has not completed the mount",
 		"run coordd on a supported kernel. Without --mount, it still serves the HTTP API",
-		.see = "reference/systems.md#the-kernel"},
+		.see = "reference/machines.md#the-kernel"},
 	{"does not hand over", "fatal",
 		"the running coordd has refused --take-over, and keeps the mount and its locks",
 		"remove the cause that the line names, and start the new coordd again. If you stop "
@@ -59,13 +59,13 @@ const struct log_row fatal_rows[] = {
 		.see = "guide/troubleshoot.md#the-disk-is-full"},
 	{"which this release does not know", "fatal", "a later release has written the log",
 		"install that release again, or restore a backup from before the upgrade",
-		.see = "reference/compatibility.md#going-back"},
+		.see = "reference/stability.md#going-back"},
 	{"an entry of a newer release", "fatal", "a later release has written a command of the log",
 		.remedy_of = "which this release does not know",
-		.see = "reference/compatibility.md#going-back"},
+		.see = "reference/stability.md#going-back"},
 	{"written by another release", "fatal", "a later release has written the snapshot",
 		.remedy_of = "which this release does not know",
-		.see = "reference/compatibility.md#going-back"},
+		.see = "reference/stability.md#going-back"},
 	{": offset", "fatal",
 		"the file of --dir that the line names is damaged or missing, so the node may lack "
 		"what it has acknowledged",
@@ -87,6 +87,6 @@ const struct log_row fatal_rows[] = {
 		.see = "guide/maintain.md#replace-a-dead-node"},
 	{"crash:", "fatal", "coordd has met a bug. The next lines are its backtrace",
 		"report it, with these lines and the file that `coordctl debug` writes",
-		.see = "reference/repairs.md#coordd-has-crashed"},
+		.see = "reference/recovery.md#coordd-has-crashed"},
 	{NULL},
 };

@@ -50,12 +50,12 @@ const struct log_row log_rows[] = {
 	{"backlog.damaged", "error",
 		"messages in a file of backlog/ cannot be read, or are damaged. The node repairs "
 		"them from the other nodes",
-		.remedy_of = "damage", .see = "reference/repairs.md#messages-are-damaged-or-lost"},
+		.remedy_of = "damage", .see = "reference/recovery.md#messages-are-damaged-or-lost"},
 	{"backlog.lost", "error",
 		"every member has answered that it has no readable copy of some messages. Their "
 		"queue stops before them",
 		.remedy_of = "messages_lost",
-		.see = "reference/repairs.md#messages-are-damaged-or-lost"},
+		.see = "reference/recovery.md#messages-are-damaged-or-lost"},
 	{"backlog.remove", "warning",
 		"a file of backlog/ that is no longer needed could not be removed. It only takes "
 		"room",
@@ -69,7 +69,7 @@ const struct log_row log_rows[] = {
 		"the nodes are given up",
 		"remove them from their queues with `coordctl queue skip NAME`, and push their "
 		"jobs again",
-		.see = "reference/repairs.md#the-nodes-are-stalled"},
+		.see = "reference/recovery.md#the-nodes-are-stalled"},
 	{"backlog.skipped", "warning",
 		"`coordctl queue skip` has removed so many lost messages from a queue",
 		"push their jobs again if they are still needed"},
@@ -78,7 +78,7 @@ const struct log_row log_rows[] = {
 		.remedy_of = "write_failed"},
 	{"backup.failed", "error",
 		"a backup could not be made, delivered or saved: error= says why",
-		.remedy_of = "backup_failed", .see = "reference/backups.md"},
+		.remedy_of = "backup_failed", .see = "reference/recovery.md#backups"},
 	{"cache.write_lost", "warning",
 		"a write to the value key= was not on disk yet, and is lost unless another machine "
 		"has it. With why=session-lost, this machine has lost its session. With "
@@ -95,27 +95,27 @@ const struct log_row log_rows[] = {
 		"check the load and the link of a slow client, which connects again by itself. "
 		"Upgrade a client of another format. Replace a token with `coordctl token "
 		"--client`",
-		.see = "reference/clients.md"},
+		.see = "reference/machines.md#clients"},
 	{"clock.stepped", "warning",
 		"the cluster's clock has jumped by by_ms=, because it follows the wall clocks of "
 		"most voters, and these have changed",
 		"do nothing if their clocks were corrected. Otherwise run NTP on all voters",
-		.see = "reference/systems.md#clocks"},
+		.see = "reference/machines.md#clocks"},
 	{"clock.wrong", "warning",
 		"the wall clock of the machine node= is more than 2 seconds off the cluster's time",
-		.remedy_of = "clock", .see = "reference/systems.md#clocks"},
+		.remedy_of = "clock", .see = "reference/machines.md#clocks"},
 	{"command.refused", "error",
 		"the leader has dropped a command of the machine from=, because the command is "
 		"malformed, of an unknown format, or names another sender",
 		"install the same release on all machines. If they have it already, report a bug",
-		.see = "reference/compatibility.md"},
+		.see = "reference/stability.md"},
 	{"disk.space", "error",
 		"the disk of --dir is full, and the log uses its reserve. The node hands "
 		"leadership to one that has room, and stops when the reserve is used up",
 		.remedy_of = "disk_full", .see = "guide/troubleshoot.md#the-disk-is-full"},
 	{"frame.bad", "warning", "a message of the machine from= cannot be decoded, and is dropped",
 		"install the same release on all machines. If they have it already, report a bug",
-		.see = "reference/compatibility.md"},
+		.see = "reference/stability.md"},
 	{"fs.lost", "warning",
 		"a process on this machine has lost the lock that the line names, because the "
 		"session has ended or somebody has forced a release",
@@ -233,7 +233,7 @@ const struct log_row log_rows[] = {
 		"secret, was not encrypted, or came from a node that is no member: see reason=",
 		"if addr= is one of your machines, look for peer.not_reached or server.not_reached "
 		"in its log. Otherwise close the port to that address",
-		.see = "reference/tokens.md#ports"},
+		.see = "reference/access.md#ports"},
 	{"http.watch", "warning",
 		"the kernel has refused to watch the connection of a waiting HTTP request. If that "
 		"client goes away, coordd notices it only later",
@@ -262,7 +262,7 @@ const struct log_row log_rows[] = {
 	{"kernel.lacks", "warning",
 		"the kernel or a security policy denies coordd something that it needs: text= says "
 		"what. The status has the problem no_exit_status or no_page_cache",
-		"follow advice= in the line", .see = "reference/systems.md#security-policies"},
+		"follow advice= in the line", .see = "reference/machines.md#security-policies"},
 	{"lock.not_refreshed", "warning",
 		"a lock on a range, or one that is taken by a rename, was granted before the "
 		"values that its holder has open were up to date. The holder may copy or map old "
@@ -319,13 +319,13 @@ const struct log_row log_rows[] = {
 		"a second process, at addr=, has the directory of the node id=, as on a cloned "
 		"machine. It is refused",
 		"stop the copy, remove its directory, and let its machine join as a new node",
-		.see = "reference/daemon.md#never-use-a-copy-of-a-directory"},
+		.see = "reference/machines.md#never-use-a-copy-of-a-directory"},
 	{"peer.down", "info", "the connection to that node has ended: see reason=",
 		"do nothing if the node was stopped or restarted. If it stays away, "
 		"`peer.not_reached` follows and says what to check"},
 	{"peer.not_reached", "warning",
 		"this node has not reached the member id= for 3 seconds: reason= says why",
-		"follow next= in the line", .see = "reference/repairs.md#a-node-is-not-reached"},
+		"follow next= in the line", .see = "reference/recovery.md#a-node-is-not-reached"},
 	{"peer.other_list", "warning",
 		"the node id= was started with another list of nodes in --peers than this one",
 		"give all nodes the same --peers: start a new cluster again with empty "
@@ -347,7 +347,7 @@ const struct log_row log_rows[] = {
 	{"queue.exit_status_lost", "warning",
 		"coordd could not learn the exit status of a worker that had closed its queue. The "
 		"job counts as done, although it may have failed",
-		.remedy_of = "no_exit_status", .see = "reference/systems.md#the-kernel"},
+		.remedy_of = "no_exit_status", .see = "reference/machines.md#the-kernel"},
 	{"queue.line_dropped", "warning",
 		"text after the last newline was not pushed, as it may be half a job: its writer "
 		"has failed or was killed, a write has failed, or the queue has the setting "
@@ -363,7 +363,7 @@ const struct log_row log_rows[] = {
 		"call fsync on the descriptor when a job is done, or set user.coordfs.nack. Open "
 		"the queue once for each job that runs at a time, and do not read it with a "
 		"library that reads ahead",
-		.see = "reference/languages.md"},
+		.see = "reference/programs.md#examples-in-five-languages"},
 	{"queue.reader_failed", "warning",
 		"a program has failed or was killed after it took several messages in quick "
 		"succession. They count as done, but if it reads ahead into a buffer, some jobs "
@@ -387,7 +387,7 @@ const struct log_row log_rows[] = {
 		"committed, or has got from the same leader. The node refuses it. A node has lost "
 		"synced data or runs from a copy of its directory, or coordd has a bug",
 		.remedy_of = "raft.two_leaders",
-		.see = "reference/daemon.md#never-use-a-copy-of-a-directory"},
+		.see = "reference/machines.md#never-use-a-copy-of-a-directory"},
 	{"raft.forgot", "error",
 		"this node has lost entries that it had acknowledged, or its vote: its directory "
 		"is an older copy, or its disk has lost synced data. The node stops, and does not "
@@ -400,7 +400,7 @@ const struct log_row log_rows[] = {
 		"never sent. The leader ignores that. A node has lost synced data or runs from a "
 		"copy of its directory, or coordd has a bug",
 		.remedy_of = "raft.two_leaders",
-		.see = "reference/daemon.md#never-use-a-copy-of-a-directory"},
+		.see = "reference/machines.md#never-use-a-copy-of-a-directory"},
 	{"raft.out_full", "warning",
 		"Raft had more messages to send at once than its buffer takes, and has dropped "
 		"one. Raft repeats what is needed",
@@ -422,7 +422,7 @@ const struct log_row log_rows[] = {
 		"keep the logs of all nodes, and run `coordctl backup`. Stop and replace any node "
 		"that was cloned, or was started from a snapshot of its disk. If there is none, "
 		"report a bug",
-		.see = "reference/daemon.md#never-use-a-copy-of-a-directory"},
+		.see = "reference/machines.md#never-use-a-copy-of-a-directory"},
 	{"relay.crashed", "warning",
 		"the previous coordd has crashed or was killed, and this one takes over its mount. "
 		"The line session.relay has the result",
@@ -446,11 +446,11 @@ const struct log_row log_rows[] = {
 	{"secret.refused", "warning",
 		"the changed file of --secret-file cannot be used: text= says why. The former "
 		"secret stays valid",
-		.remedy_of = "secret_refused", .see = "reference/tokens.md#change-the-secret"},
+		.remedy_of = "secret_refused", .see = "reference/access.md#change-the-secret"},
 	{"server.not_reached", "warning",
 		"this client has tried all servers that it knows, and none has admitted it. "
 		"reason= is that of the last one. The client keeps trying",
-		.remedy_of = "no_server", .see = "reference/clients.md"},
+		.remedy_of = "no_server", .see = "reference/machines.md#clients"},
 	{"session.lost", "warning",
 		"this machine has lost its session, and with it all its locks and messages in "
 		"flight. With why=lease-ran-out, no leader has answered for the TTL; "
@@ -465,7 +465,7 @@ const struct log_row log_rows[] = {
 		"node waits until "
 		"that session has ended",
 		"stop and upgrade that member. If it is stopped already, wait for its TTL",
-		.see = "reference/compatibility.md"},
+		.see = "reference/stability.md"},
 	{"session.relay", "info",
 		"a takeover has ended. how= says whether the new coordd has kept the locks and "
 		"jobs of the previous one, or why not",
@@ -481,7 +481,7 @@ const struct log_row log_rows[] = {
 		"memory",
 		"check the disk of --dir, and keep the node running until the problem damage has "
 		"gone from `coordctl status`",
-		.see = "reference/repairs.md#messages-are-damaged-or-lost"},
+		.see = "reference/recovery.md#messages-are-damaged-or-lost"},
 	{"snapshot.failed", "error",
 		"writing or installing a snapshot has failed, for another reason than a full disk. "
 		"coordd stops",
@@ -490,7 +490,7 @@ const struct log_row log_rows[] = {
 		"this node is stalled by damaged messages, and fetches a snapshot from a member "
 		"that is ahead",
 		"wait until the node has caught up. Then check its disk",
-		.see = "reference/repairs.md#the-nodes-are-stalled"},
+		.see = "reference/recovery.md#the-nodes-are-stalled"},
 	{"snapshot.no_room", "error",
 		"a snapshot does not fit on the disk, so the log cannot be shortened, or the node "
 		"cannot catch up",
@@ -516,7 +516,7 @@ const struct log_row log_rows[] = {
 		"than "
 		"other servers. With outvoted=0, no majority tells which server is right",
 		.remedy_of = "state_differs",
-		.see = "reference/repairs.md#a-server-has-other-data"},
+		.see = "reference/recovery.md#a-server-has-other-data"},
 	{"store.busy", "warning",
 		"Redis has answered a request with an error, such as LOADING, READONLY or "
 		"CLUSTERDOWN. coordd repeats the request",
@@ -575,7 +575,7 @@ const struct log_row log_rows[] = {
 		"coordd. If coordd hangs, a program can hang that supervisor too, and the holders "
 		"of lost locks then get no signal",
 		"stop the service and start it once, when the machine can do without its locks",
-		.see = "reference/compatibility.md#from-080"},
+		.see = "reference/stability.md#from-080"},
 	{"supervisor.restart", "warning",
 		"the supervisor starts coordd again, because it has hung, was killed or has "
 		"failed, or its successor has ended: see cause=",

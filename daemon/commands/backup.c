@@ -353,7 +353,7 @@ static int restore_files(const struct ctl *ctl)
 	if (t.in_redis > 0) {
 		ctl_fail(CTL_FAILED,
 			"the backup is intact, but lacks the bytes that are in Redis: see "
-			"docs/reference/backups.md#with-redis. All else is in %s. "
+			"docs/reference/recovery.md#a-backup-with-redis. All else is in %s. "
 			"Term: %llu, entry: %llu",
 			ctl->to, (unsigned long long)t.term, (unsigned long long)t.index);
 	}

@@ -212,9 +212,10 @@ static void print_result(const struct ctl *ctl, const struct restorer *r)
 
 	tell_left_out(r, r->earlier,
 		"a restore of the last hour has added the same: "
-		"see docs/reference/backups.md#one-queue");
+		"see docs/reference/recovery.md#one-queue");
 	tell_left_out(r, r->key_taken, "the queue has a job with the same key");
-	tell_left_out(r, r->lost, "Redis lacks the bytes: see docs/reference/backups.md#one-queue");
+	tell_left_out(
+		r, r->lost, "Redis lacks the bytes: see docs/reference/recovery.md#one-queue");
 	if (ctl->json) {
 		(void)printf("{\"waiting\":%" PRIu64 ",\"delayed\":%" PRIu64 ",\"dead\":%" PRIu64
 			     ",\"earlier\":%" PRIu64 ",\"key_taken\":%" PRIu64 ",\"lost\":%" PRIu64

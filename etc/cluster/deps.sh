@@ -188,7 +188,7 @@ deps_check_versions() {
 			rc=1
 		fi
 	done
-	[ "$rc" = 0 ] || echo "Use the archive of a release, which brings its own libraries: see docs/reference/systems.md" >&2
+	[ "$rc" = 0 ] || echo "Use the archive of a release, which brings its own libraries: see docs/reference/machines.md" >&2
 	return "$rc"
 }
 

@@ -43,39 +43,27 @@ nav:
       - docs/reference/README.md
       - docs/reference/contract.md
       - docs/reference/limits.md
+      - docs/reference/programs.md
+      - docs/reference/http-api.md
+      - docs/reference/cron.md
+      - Access: docs/reference/access.md
+      - Machines: docs/reference/machines.md
+      - docs/reference/containers.md
+      - Redis: docs/reference/redis.md
+      - Monitoring: docs/reference/monitoring.md
+      - Recovery: docs/reference/recovery.md
+      - docs/reference/stability.md
+      - Choosing coordfs: docs/reference/choosing.md
       - docs/coordfs.5.md
       - docs/coordctl.1.md
       - docs/coordd.8.md
       - docs/mount.coordfs.8.md
-      - docs/reference/http-api.md
-      - Languages: docs/reference/languages.md
-      - Existing programs: docs/reference/programs.md
-      - docs/reference/cron.md
-      - docs/reference/history.md
-      - docs/reference/guesses.md
-      - docs/reference/status.md
       - docs/reference/problems.md
-      - docs/reference/health.md
-      - docs/reference/repairs.md
-      - docs/reference/systems.md
-      - docs/reference/daemon.md
-      - docs/reference/clients.md
-      - docs/reference/tokens.md
-      - docs/reference/authors.md
-      - docs/reference/backups.md
-      - docs/reference/compatibility.md
-      - Proxies: docs/reference/proxies.md
-      - Redis: docs/reference/redis.md
-      - docs/reference/containers.md
-      - docs/reference/kubernetes.md
-      - docs/reference/kubernetes-maintenance.md
-      - Other systems: docs/reference/comparison.md
-      - docs/reference/benchmarks.md
-      - docs/reference/glossary.md
   - Internals:
       - docs/internals/README.md
       - docs/internals/architecture.md
       - docs/internals/takeover.md
+      - docs/internals/guesses.md
       - The protocol: core/PROTOCOL.md
       - docs/internals/decisions/README.md
   - Develop:

@@ -1,6 +1,6 @@
 /*
  * guess.h - the table of coordd's guesses: its conclusions about a program that the program has
- * not stated, and that may be wrong. docs/reference/guesses.md explains each one.
+ * not stated, and that may be wrong. docs/internals/guesses.md explains each one.
  *
  * Each has a counter in the metric guesses_total, which no decision reads. Pure code counts in the
  * struct that it was given, and all other code calls guess_count() (common/guesses.h).

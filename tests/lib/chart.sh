@@ -5,7 +5,7 @@
 # shellcheck disable=SC2154 # variables of cluster.sh
 
 cd "$SOURCE" || exit
-PAGES=(docs/reference/kubernetes{,-maintenance}.md)
+PAGE=docs/reference/containers.md
 CHART=etc/kubernetes/chart
 IMAGE=registry.example.com/coordfs-node:1
 LIMIT=--timeout=$((120 * SLOW))s
@@ -31,7 +31,7 @@ remove_chart() {
 
 server() { kubectl -n "$NS" exec coordfs-1 -- coordctl "$@"; }
 
-manual_commands() { awk '/^```/ { inside = $0 == "```sh"; next } inside && NF { sub(/ &&$/, ""); print }' "${PAGES[@]}"; }
+manual_commands() { awk '/^```/ { inside = $0 == "```sh"; next } inside && NF { sub(/ &&$/, ""); print }' "$PAGE"; }
 
 # manual_command TEXT: prints the first command of the manual that contains TEXT, for the release in $NS, and notes it as run.
 manual_command() {

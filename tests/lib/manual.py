@@ -29,7 +29,7 @@ UNIT_OR_CRONTAB = re.compile(rf"(?:^ *|(?<!\S)`|^\.Dl )(?:{SCHEDULE}[a-z/.]|{SET
 LONG_RUNNING = re.compile(r"^(exec |ExecStart=)?coordctl (queue run|lock run|value run|watch) |^while sleep ", re.M)
 BIN_DIRS = {"the package": "/usr/bin", "the archive": "/usr/local/bin"}
 CRON_PATH = "/usr/bin:/bin"
-OF_ONE_INSTALLATION = {"install.md", "compatibility.md", "systems.md"}
+OF_ONE_INSTALLATION = {"install.md", "stability.md", "machines.md"}
 
 
 class Block(NamedTuple):

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # proxies.sh - runs nginx and HAProxy before the nodes, for mount tests that have sourced cluster.sh.
 #
-# Each runs twice: with Debian's defaults and only the list of nodes, and as docs/reference/proxies.md says. They listen
+# Each runs twice: with Debian's defaults and only the list of nodes, and as docs/reference/http-api.md says. They listen
 # on the loopback address, and reach the nodes with TLS.
 # shellcheck disable=SC2154 # variables of cluster.sh
 
@@ -25,7 +25,7 @@ with_addresses() { # HOST:PORT NODE...
 
 # of_the_manual LANGUAGE PORT NODE...: prints the block of that language, with the addresses and the files of the test.
 of_the_manual() {
-	sed -n "/^\`\`\`$1\$/,/^\`\`\`\$/p" "$SOURCE/docs/reference/proxies.md" |
+	sed -n "/^\`\`\`$1\$/,/^\`\`\`\$/p" "$SOURCE/docs/reference/http-api.md" |
 		sed '/^```/d' | with_addresses "127.0.0.1:$2" "${@:3}"
 }
 

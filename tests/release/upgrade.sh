@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # upgrade.sh OLD.deb NEW.deb - three servers and two clients are set up with one package, and upgraded to the other under
-# load, as docs/reference/compatibility.md says for machines without systemd. They must lose no lock and no job.
+# load, as docs/reference/stability.md says for machines without systemd. They must lose no lock and no job.
 #
 # Run it as root before a release. The suite has the same upgrade without packages: tests/mount/cluster/upgrade.sh.
 

@@ -129,8 +129,8 @@ lint_old_releases() {
 	local old rc=0
 
 	old=$(sed -n 's/^## //p' CHANGELOG.md | sed '/^Unreleased$/d' | sed '1d; s/\./\\./g' | paste -s -d '|')
-	grep -H -n -o -E --exclude=compatibility.md "(^|[^0-9.])($old)([^0-9.]|\.( |$)|$)" "$@" || rc=$?
-	[ "$rc" != 0 ] || echo "move what this says about an old release to docs/reference/compatibility.md"
+	grep -H -n -o -E --exclude=stability.md "(^|[^0-9.])($old)([^0-9.]|\.( |$)|$)" "$@" || rc=$?
+	[ "$rc" != 0 ] || echo "move what this says about an old release to docs/reference/stability.md"
 	[ "$rc" = 1 ]
 }
 

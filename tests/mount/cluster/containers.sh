@@ -307,7 +307,7 @@ where_fuse_is_for_everybody_the_daemon_need_not_be_root() {
 	ends_well
 }
 
-# manual NUMBER: prints that block of commands from the last section of the manual, with a directory of the test.
+# manual NUMBER: prints that block of commands from "The tree in an application's container" of the manual, with a directory of the test.
 manual() {
 	awk -v block="$1" '/^## The tree/ { on = 1 } on && /^```/ { n++; next } n == 2 * block - 1' \
 		"$SOURCE/docs/reference/containers.md" | sed "s|/run/coordfs|$work/run|g"

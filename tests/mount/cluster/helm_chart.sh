@@ -50,7 +50,7 @@ claims_stay_and_clients_stay_ready_and_outlast_a_servers_start() {
 	render -s templates/clients.yaml >"$work/clients.yaml"
 	grep startupProbe: "$work/clients.yaml"
 	expect_failure grep readinessProbe: "$work/clients.yaml"
-	grep -F "\`$(grep -o -e '--ttl=[0-9a-z]*' "$work/clients.yaml")\`" docs/reference/kubernetes-maintenance.md
+	grep -F "\`$(grep -o -e '--ttl=[0-9a-z]*' "$work/clients.yaml")\`" docs/reference/containers.md
 }
 
 # An empty `from` would admit everybody.

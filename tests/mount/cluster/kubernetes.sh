@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# kubernetes.sh - installs the Helm chart in a real Kubernetes, by the commands of docs/reference/kubernetes*.md. Pods contend
+# kubernetes.sh - installs the Helm chart in a real Kubernetes, by the commands of docs/reference/containers.md. Pods contend
 # for locks and work on a queue, while servers and clients are replaced and killed.
 #
 # It is in neither the short nor the long tests: `tests/run.sh kubernetes` runs it. Each case of this file, of https.sh and of

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# programs_languages.sh - the programs of docs/reference/languages.md work as printed.
+# programs_languages.sh - the programs of docs/reference/programs.md work as printed.
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
@@ -9,7 +9,7 @@ cluster_up 3
 WORKERS=4 # of each pool
 
 printed() { # LANGUAGE [NAME]
-	awk -v fence="\`\`\`$*" '$0 == fence { on = 1; next } /^```/ { on = 0 } on' "$SOURCE/docs/reference/languages.md"
+	awk -v fence="\`\`\`$*" '$0 == fence { on = 1; next } /^```/ { on = 0 } on' "$SOURCE/docs/reference/programs.md"
 }
 
 # build LANGUAGE [NAME]: checks and compiles a block of the page, and sets `command`.

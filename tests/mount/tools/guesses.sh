@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# guesses.sh - the counters of docs/reference/guesses.md move when programs give coordd reason to guess, and only then.
+# guesses.sh - the counters of docs/internals/guesses.md move when programs give coordd reason to guess, and only then.
 # Guesses that need a fault or a hidden caller are checked by the tests that have those.
 # shellcheck disable=SC2016 # the inner shells expand their variables
 
@@ -64,7 +64,7 @@ has_renewed_its_lease() { # NODE
 an_idle_mount_guesses_nothing() {
 	local before node left_ms
 
-	expect_equal $((2 * $(grep -c '^### ' "$SOURCE/docs/reference/guesses.md"))) "$(counters | wc -l)" "counters of two nodes"
+	expect_equal $((2 * $(grep -c '^### ' "$SOURCE/docs/internals/guesses.md"))) "$(counters | wc -l)" "counters of two nodes"
 	before=$(counters)
 	for node in 1 2; do
 		left_ms=$(lease_ms "$node")

@@ -370,7 +370,7 @@ the_mount_point_can_be_removed_with_coordfs() {
 	if [ "$install" = archive ]; then
 		at 3 systemctl disable --now coordd
 		wait_until 20 no_process_is_left 3
-		run_said 3 reference/systems.md '/usr/local/lib/coordfs/install.sh --remove'
+		run_said 3 reference/machines.md '/usr/local/lib/coordfs/install.sh --remove'
 	else
 		at 3 apt-get remove -y coordfs
 	fi

@@ -233,7 +233,7 @@ one_command_changes_the_secret() {
 	done
 }
 
-# As "After a loss" in docs/reference/backups.md says. Machines 4 and 5 are clients.
+# As "After a loss" in docs/guide/maintain.md says. Machines 4 and 5 are clients.
 the_last_survivor_begins_a_new_cluster() {
 	local i join
 	need_machines

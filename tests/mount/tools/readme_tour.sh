@@ -93,7 +93,7 @@ a_second_restore_in_kubernetes_deletes_nothing() {
 		helm() { echo "$*" >>calls; }
 		kubectl() { if [ "$3" = create ]; then mkdir "$5"; else echo "$*" >>calls; fi; }
 	END
-	awk -v RS='```(sh)?' '/coordctl restore -/' "$SOURCE/docs/reference/kubernetes-maintenance.md" >>restore
+	awk -v RS='```(sh)?' '/coordctl restore -/' "$SOURCE/docs/reference/containers.md" >>restore
 	bash restore
 	tail -n 1 calls | grep 'coordctl restore'
 	: >calls

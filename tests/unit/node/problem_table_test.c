@@ -244,7 +244,7 @@ static void the_manual_lists_the_problems(void **state)
 
 static void the_manual_lists_the_metrics(void **state)
 {
-	static const char manual[] = SOURCE_DIR "/docs/reference/health.md";
+	static const char manual[] = SOURCE_DIR "/docs/reference/monitoring.md";
 	CLEANUP(freep) char *text = read_file(manual);
 	const char *table = strstr(text, "| subject | metrics |");
 	const struct metric_declared *m;

@@ -51,7 +51,7 @@ token_holds_all() { # SERVER...
 
 refuses_the_old_token() { [ "$(ask_as app "$1" /version -o /dev/null)" = 401 ]; } # SERVER
 
-# As docs/reference/tokens.md says. The holders, which still run the old coordctl, follow their file.
+# As docs/reference/access.md says. The holders, which still run the old coordctl, follow their file.
 # The clients have the same file of tokens, and do not learn of the new token.
 token_moves_into_the_cluster() { # SERVER...
 	local i token
