@@ -10,8 +10,7 @@ add_project_arguments(cc.get_supported_arguments([
   '-Wwrite-strings', '-Wundef', '-Wno-unused-parameter', '-Wno-missing-field-initializers',
   '-Wswitch-enum', '-fno-strict-aliasing',
 ]), language: 'c')
-add_project_arguments('-D_GNU_SOURCE', '-DCOORDFS_VERSION="@0@"'.format(meson.project_version()),
-  language: 'c')
+add_project_arguments('-D_GNU_SOURCE', language: 'c')
 if get_option('paranoid')
   add_project_arguments('-DCOORDFS_PARANOID', language: 'c')
 endif
@@ -48,14 +47,14 @@ subdir('fs')
 subdir('etc')
 subdir('ctl')
 
-coordd = executable('coordd', coordd_sources, saved_pb[1], commit_c,
+coordd = executable('coordd', coordd_sources, saved_pb[1], version_sources,
   include_directories: inc,
   link_with: [lib_ctl, lib_fs, lib_api, lib_io, lib_core],
   dependencies: [dep_fuse, dep_uv, dep_curl_loaded, dep_mhd, dep_cjson, dep_wire, dep_hello, dep_xxhash, dep_hiredis],
   install: true)
 
 # Each shared library adds to the time of every call: tests/mount/tools/coordctl.sh counts them.
-coordctl = executable('coordctl', 'ctl/coordctl.c', commit_c,
+coordctl = executable('coordctl', 'ctl/coordctl.c', version_sources,
   include_directories: inc,
   link_with: [lib_ctl, lib_core],
   dependencies: [dep_cjson, dependency('threads'), dependency('dl')],

@@ -8,7 +8,7 @@ bench_io = bench_core + [dep_uv, dep_curl, dep_mhd, dep_cjson]
 executable('bench-consensus', 'consensus.c', 'delay.c', link_with: [lib_io, lib_core], dependencies: bench_io)
 executable('bench-locktable', 'locktable.c', '../tests/lib/journal_model.c',
   link_with: [lib_io, lib_core], dependencies: bench_io)
-executable('bench-crowd', 'crowd.c', 'crowd_filter.c', '../tests/lib/journal_model.c', commit_c,
+executable('bench-crowd', 'crowd.c', 'crowd_filter.c', '../tests/lib/journal_model.c', version_sources,
   link_args: ['-Wl,--wrap=node_flush,--wrap=heap_tick,--wrap=thin_apply',
     '-Wl,--wrap=state_restore_new_thin,--wrap=state_restore_feed'],
   link_with: [lib_io, lib_core], dependencies: bench_io)

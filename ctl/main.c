@@ -57,7 +57,7 @@ void ctl_main(int argc, char **argv)
 		ctl_end(CTL_OK);
 	}
 	if (ctl.version) {
-		(void)printf("coordctl %s (%s)\n", COORDFS_VERSION, coordfs_commit);
+		(void)printf("coordctl %s (%s)\n", coordfs_version, coordfs_commit);
 		ctl_end(CTL_OK);
 	}
 	arguments_check(&arguments, &ctl);

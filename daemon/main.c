@@ -773,7 +773,7 @@ static int unprotect(const char *mountpoint)
 static void open_log(void)
 {
 	log_open();
-	log_catch_crashes(FORMAT(96, "%s (%s)", COORDFS_VERSION, coordfs_commit));
+	log_catch_crashes(FORMAT(96, "%s (%s)", coordfs_version, coordfs_commit));
 }
 
 int main(int argc, char **argv)

@@ -1,4 +1,7 @@
-commit_c = vcs_tag(input: 'commit.c.in', output: 'commit.c', command: [find_program('commit.sh')])
+version_sources = [
+  vcs_tag(input: 'commit.c.in', output: 'commit.c', command: [find_program('commit.sh')]),
+  vcs_tag(input: 'version.c.in', output: 'version.c', command: [find_program('version.sh')]),
+]
 foreach unit : ['coordd.service', 'coordd@.service', 'coordfs-cron@.service']
   configure_file(input: unit + '.in', output: unit,
     configuration: {'bindir': get_option('prefix') / get_option('bindir')},

@@ -28,7 +28,7 @@ sed -i "s/^## Unreleased\$/## $version/" CHANGELOG.md
 	cat debian/changelog
 } >debian/changelog.new
 mv debian/changelog.new debian/changelog
-git commit -qam "release: $version"
+git commit -qam "release: $version" # etc/version.sh knows a release by this subject
 
 rm -rf build-release
 etc/release/build.sh source

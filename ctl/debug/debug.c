@@ -282,7 +282,7 @@ int ctl_debug(const struct ctl *ctl)
 	path = path != NULL ? path : usual_path;
 	(void)signal(SIGXFSZ, SIG_IGN); /* a file at its limit is an error of the write */
 	r.out = strcmp(path, "-") == 0 ? stdout : create(path);
-	(void)fprintf(r.out, "A report of coordctl %s (%s), from %s.\n" CONTENTS, COORDFS_VERSION,
+	(void)fprintf(r.out, "A report of coordctl %s (%s), from %s.\n" CONTENTS, coordfs_version,
 		coordfs_commit, when);
 	add_all(&r, &n, socket, ctl->log_file);
 	if (r.is_mixed) {

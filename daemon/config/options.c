@@ -513,7 +513,7 @@ static void defaults(struct options *o)
 {
 	memset(o, 0, sizeof *o);
 	node_options_default(&o->server.node);
-	o->server.node.version = COORDFS_VERSION;
+	o->server.node.version = coordfs_version;
 	o->server.node.commit = coordfs_commit;
 	o->allow_other = geteuid() == 0;
 	cli_defaults(table, o);
@@ -552,7 +552,7 @@ int options_parse(int argc, char **argv, struct options *ret_options)
 			return 0;
 		}
 		if (ret_options->wants_version) {
-			(void)printf("coordd %s (%s)\n", COORDFS_VERSION, coordfs_commit);
+			(void)printf("coordd %s (%s)\n", coordfs_version, coordfs_commit);
 			return 0;
 		}
 	}

@@ -31,7 +31,7 @@ case $(readelf -h "$build/coordd") in
 *) die "$build/coordd is neither for x86-64 nor for arm64" ;;
 esac
 triplet=$machine-linux-gnu
-version=$(sed -n "s/^  version: '\(.*\)',/\1/p" "$top/meson.build")
+version=$("$top/etc/version.sh")
 name=coordfs-$version-linux-$machine
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT

@@ -23,8 +23,18 @@ die() {
 	exit 1
 }
 
-make_source() { git archive --prefix="coordfs-$version/" -o "$out/coordfs-$version.tar.gz" HEAD; }
+# The version comes from the commit, and not from the working tree, which may have changes.
+make_source() {
+	local name
 
+	work=$(mktemp -d)
+	trap 'rm -rf "$work"' EXIT
+	git archive HEAD meson.build etc/version.sh | tar -C "$work" -x
+	name=coordfs-$("$work/etc/version.sh")
+	git archive --prefix="$name/" -o "$out/$name.tar.gz" HEAD
+}
+
+# A tag cannot contain "+", and the chart asks for the plain number. Only the image of a release is published.
 make_image() {
 	git archive HEAD | docker build --network host -f docker/Dockerfile.node -t "coordfs-node:$version" \
 		--label org.opencontainers.image.version="$version" --label org.opencontainers.image.revision="$(git rev-parse HEAD)" -

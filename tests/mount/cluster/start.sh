@@ -185,6 +185,8 @@ options_come_from_a_file_and_a_restart_keeps_them() {
 all_files_name_one_version() {
 	local version
 	version=$("$COORDFS_COORDD" --version | cut -d' ' -f2)
+	expect_equal "$version" "$("$BUILD/coordctl" --version | cut -d' ' -f2)" "version of coordctl"
+	version=${version%+dev}
 	grep -qx "## $version" "$SOURCE/CHANGELOG.md"
 	head -n 1 "$SOURCE/debian/changelog" | grep -F "($version)"
 	expect_equal "$version" "$(jq -r .info.version "$SOURCE/api/pages/openapi.json")" "version of the API"
@@ -199,6 +201,34 @@ a_tarball_knows_its_commit() {
 	git -C "$work/repo" archive --prefix=tarball/ HEAD | tar -C "$work" -x
 	expect_equal "$(git -C "$work/repo" rev-parse HEAD | cut -c1-7)" "$("$work/repo/etc/commit.sh")" "in a checkout"
 	expect_equal "$("$work/repo/etc/commit.sh")" "$("$work/tarball/etc/commit.sh")" "in a tarball"
+}
+
+commit_all() { git add . && git -c user.name=test -c user.email=test@localhost commit -q --allow-empty -m "$1"; } # SUBJECT
+
+versions_are() { # IN THE CHECKOUT, IN ITS TARBALL
+	local tarball
+
+	tarball=$(mktemp -d -p "$work")
+	git archive HEAD | tar -C "$tarball" -x
+	expect_equal "$1 $2" "$(etc/version.sh) $("$tarball/etc/version.sh")" "the versions of the checkout and of its tarball"
+}
+
+only_the_commit_of_a_release_has_its_version() {
+	command -v git || skip "no git"
+	git init -q "$work/released"
+	(cd "$SOURCE" && cp --parents etc/version.sh .gitattributes "$work/released")
+	cd "$work/released"
+	echo "  version: '1.2.0'," >meson.build
+	commit_all "release: 1.1.0"
+	versions_are 1.2.0+dev 1.2.0+dev
+	commit_all "release: 1.2.0"
+	versions_are 1.2.0 1.2.0
+	echo "# a change" >>meson.build
+	versions_are 1.2.0+dev 1.2.0
+	commit_all "queues: a worker's \$(exit) is no code"
+	versions_are 1.2.0+dev 1.2.0+dev
+	rm -rf .git
+	expect_equal 1.2.0+dev "$(etc/version.sh)" "the version of a plain copy"
 }
 
 # coordd reads the password after the secret and the token: while it waits for the writer of a named pipe, they change.
@@ -432,6 +462,7 @@ run_cases \
 	options_come_from_a_file_and_a_restart_keeps_them \
 	all_files_name_one_version \
 	a_tarball_knows_its_commit \
+	only_the_commit_of_a_release_has_its_version \
 	files_that_change_during_the_start_are_noticed \
 	a_directory_that_cannot_be_used_says_why \
 	a_second_process_on_a_directory_is_refused_and_the_first_goes_on \
