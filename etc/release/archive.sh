@@ -33,6 +33,8 @@ esac
 triplet=$machine-linux-gnu
 version=$("$top/etc/version.sh")
 name=coordfs-$version-linux-$machine
+# Two builds of one commit must give the same bytes, so the only date is that of the last release, as in Debian's package.
+epoch=$(date -d "$(sed -n '/^ -- /{s/.*>  //p;q}' "$top/debian/changelog")" +%s)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 tree=$work/$name
@@ -129,15 +131,16 @@ add_licenses() {
 }
 
 list_components() {
-	local explorer=""
+	local explorer="" sum
 
+	sum=$(sha256sum <"$out/$name.tar.gz" | cut -c 1-64)
 	[ ! -s "$build/api/swagger-ui-license" ] || explorer=$(sed -n 's/^VERSION=//p' "$top/api/pages/explorer.sh")
 	# shellcheck disable=SC1091 # a file of the system
 	jq -n -f "$top/etc/release/components.jq" --rawfile components "$work/components" --rawfile sums "$tree/SHA256SUMS" \
 		--arg version "$version" --arg runtime "lib/coordfs/$release/" --arg explorer "$explorer" \
-		--arg archive_sum "$(sha256sum <"$out/$name.tar.gz" | cut -c 1-64)" \
-		--arg system "$(. /etc/os-release && echo "$ID-${VERSION_ID:-sid}")" --arg now "$(date -u +%FT%TZ)" \
-		--arg uuid "$(</proc/sys/kernel/random/uuid)"
+		--arg archive_sum "$sum" \
+		--arg system "$(. /etc/os-release && echo "$ID-${VERSION_ID:-sid}")" --arg date "$(date -u -d "@$epoch" +%FT%TZ)" \
+		--arg uuid "${sum:0:8}-${sum:8:4}-8${sum:13:3}-8${sum:17:3}-${sum:20:12}" # of version 8, whose bits are the maker's choice
 }
 
 meson install -C "$build" --no-rebuild --quiet --destdir "$work/installed"
@@ -151,5 +154,6 @@ sed "s/@machine@/$machine/; s/@release@/$release/" "$top/etc/release/install.sh"
 chmod +x "$tree/install.sh"
 (cd "$tree" && find . -type f -printf '%P\n' | sort | xargs sha256sum >"$work/sums")
 mv "$work/sums" "$tree/SHA256SUMS"
-tar -C "$work" --sort=name --owner=0 --group=0 --numeric-owner --mode=u+w,go-w,a+rX -czf "$out/$name.tar.gz" "$name"
+tar -C "$work" --sort=name --owner=0 --group=0 --numeric-owner --mode=u+w,go-w,a+rX,a-s --mtime="@$epoch" --format=gnu \
+	--use-compress-program='gzip -n' -cf "$out/$name.tar.gz" "$name"
 list_components >"$out/$name.cdx.json"

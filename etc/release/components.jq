@@ -42,7 +42,7 @@ def explorer:
     serialNumber: "urn:uuid:\($uuid)",
     version: 1,
     metadata: {
-      timestamp: $now,
+      timestamp: $date,
       component: {
         type: "application",
         "bom-ref": "coordfs",

@@ -152,6 +152,17 @@ the_list_of_components_has_each_library_with_its_checksum() {
 		'.bomFormat == "CycloneDX" and any(.components[]; .name == "libc6" and .version == $version)' "${list[@]}"
 }
 
+# The second one is packed later, in another place and time zone, and under another umask.
+the_same_programs_give_the_same_archive() {
+	local file
+
+	mkdir "$work/again"
+	(umask 077 && TZ=UTC-9 TMPDIR=$work/again "$SOURCE/etc/release/archive.sh" "$BUILD" "$work/again")
+	for file in "$work"/coordfs-*.{tar.gz,cdx.json}; do
+		cmp "$file" "$work/again/${file##*/}"
+	done
+}
+
 the_sources_of_the_lgpl_libraries_are_packed() {
 	local source
 
@@ -402,6 +413,7 @@ removing_it_leaves_settings_and_data() {
 run_cases \
 	it_names_the_licence_and_source_of_each_library \
 	the_list_of_components_has_each_library_with_its_checksum \
+	the_same_programs_give_the_same_archive \
 	the_sources_of_the_lgpl_libraries_are_packed \
 	an_update_of_a_library_is_noticed \
 	two_machines_start \
