@@ -140,6 +140,9 @@ bad_requests_are_refused_as_it_says() {
 	large=$(head -c 3000 /dev/zero | tr '\0' x)
 	each POST 507 "{\"queue_name\":\"q\",\"message\":\"$large\"}" '{}' /queue/push | ask $((port + 16))
 	each POST 507 "{\"key\":\"large\",\"value\":\"$large\",\"client_id\":\"c\"}" '{}' /cache/{write,replace,hold} | ask $((port + 16))
+	ln -s /etc "$(mnt 1)/cache/outside"
+	each POST 409 '{"key":"outside"}' '{}' /cache/list | ask $((port + 16))
+	rm "$(mnt 1)/cache/outside"
 	setfattr -n user.coordfs.max_depth -v 1 "$(mnt 1)/queues/q"
 	each POST 409 '{"queue_name":"q","message":"x"}' '{}' /queue/push | ask $((port + 16))
 }

@@ -77,6 +77,7 @@ begin_to_wait() { # PROXY
 
 waits_streams_and_idle_connections_outlast_the_timeouts() {
 	local proxy who idle
+	local -A reader
 	start_proxies
 	ctl put limit 1
 	ctl put dir/first 1
@@ -85,10 +86,19 @@ waits_streams_and_idle_connections_outlast_the_timeouts() {
 	for proxy in "${PROXIES[@]}"; do
 		begin_to_wait "$proxy"
 	done
+	for proxy in nginx-manual haproxy-manual; do # these reads wait for the API's default of 60 s
+		proxy_curl "$proxy" /cache/read -f --oauth2-bearer "$TOKEN" -o "$work/read-$proxy" \
+			-d "{\"key\":\"limit\",\"not_version\":\"$(ctl get --print-version limit)\"}" &
+		reader[$proxy]=$!
+	done
 	curl -sN --unix-socket "$cluster/node1/http.sock" 'http://localhost/events?kept=1' >"$work/local" &
 	sleep "$QUIET_S" | asks_twice &
 	idle=$!
 	wait "$idle"
+	for proxy in "${!reader[@]}"; do
+		wait "${reader[$proxy]}" || fail "$proxy has not waited for the answer to a read"
+		expect_equal 1 "$(jq -r .value "$work/read-$proxy")" "the value behind $proxy"
+	done
 	for who in "${!process[@]}"; do
 		! is_gone "${process[$who]}" || fail "$who has ended: $(cat "$work/$who")"
 	done
