@@ -15,6 +15,7 @@ version=$1
 [ -z "$(git status --porcelain)" ] || die "there are changes that are not committed: commit or stash them first"
 ! git rev-parse -q --verify "refs/tags/v$version" >/dev/null || die "there is a tag v$version already"
 grep -qx "## Unreleased" CHANGELOG.md || die "CHANGELOG.md has no section \"## Unreleased\": write what is new there"
+etc/release/changelog.py
 command -v mmdebstrap >/dev/null || die "mmdebstrap is missing: apt-get install mmdebstrap"
 command -v npm >/dev/null || die "npm is missing, which downloads the API explorer: apt-get install npm"
 
@@ -22,6 +23,7 @@ sed -i "0,/^  version: '.*',/s//  version: '$version',/" meson.build
 sed -i "0,/^    \"version\": \".*\",/s//    \"version\": \"$version\",/" api/pages/openapi.json
 sed -i -E "s/^(version|appVersion): .*/\1: $version/" etc/kubernetes/chart/Chart.yaml
 sed -i "s/^## Unreleased\$/## $version/" CHANGELOG.md
+etc/release/changelog.py --seal
 {
 	printf 'coordfs (%s) unstable; urgency=medium\n\n  * See CHANGELOG.md.\n\n' "$version"
 	printf ' -- The coordfs authors <coordfs@example.org>  %s\n\n' "$(date -R)"

@@ -23,6 +23,7 @@ declare -A LINTERS=(
 	[advice]='1 ^ctl/commands\.c$'
 	[mirrors]='1000 \.(sh|py|ya?ml|tpl|jq|build)$|Dockerfile|^\.ci/|^debian/rules$'
 	[old_releases]='1000 ^(README|CONTRIBUTING)\.md$|^(core|docs)/.*\.(md|[158])$'
+	[changelog]='1 ^CHANGELOG\.md$'
 	[markdown]='1000 \.md$'
 	[examples]='1000 ^README\.md$|^docs/.*\.(md|[158])$'
 	[manual]='1 \.[158]$'
@@ -39,7 +40,7 @@ declare -A LINTERS=(
 
 # The fast linters need no package of their own.
 FAST_LINTERS="includes procfs unit_list mount_lists repeatable draws calls empty_checks guarantees guesses old_releases mirrors markdown"
-FAST_LINTERS+=" message_types messages advice examples"
+FAST_LINTERS+=" message_types messages advice examples changelog"
 SLOW_LINTERS="clang_format manual flake8 mypy eslint tsc site clang_tidy" # and one of the two for shell scripts
 ! command -v actionlint >/dev/null || SLOW_LINTERS+=" actionlint"
 
@@ -133,6 +134,8 @@ lint_old_releases() {
 	[ "$rc" != 0 ] || echo "move what this says about an old release to docs/reference/stability.md"
 	[ "$rc" = 1 ]
 }
+
+lint_changelog() { python3 -S etc/release/changelog.py; }
 
 lint_markdown() { python3 -S tests/lib/markdown.py "$@"; }
 
