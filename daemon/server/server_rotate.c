@@ -110,7 +110,7 @@ static int take_step(struct server *s, const cJSON *root, char *err, size_t err_
 		(void)snprintf(err, err_size,
 			"coordd cannot change %s, which %s. Change the secret where that file "
 			"comes "
-			"from, as docs/reference/access.md shows",
+			"from, as docs/reference/access.md#change-the-secret shows",
 			s->o.secret_file, foreign);
 		return 403;
 	}
