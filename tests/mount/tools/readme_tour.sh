@@ -48,12 +48,12 @@ the_manual_installs_the_newest_of_several_releases() {
 
 	mkdir "$work/releases"
 	cd "$work/releases"
-	for name in coordfs-0.{9,10}.0-linux-"$(uname -m)" coordfs-0.11.0-linux-other; do
+	for name in coordfs-0.{9.0,9.0+dev,10.0,10.0+dev}-linux-"$(uname -m)" coordfs-0.11.0-linux-other; do
 		printf '#!/bin/sh\necho %s\n' "$name" | install -D /dev/stdin "$name/install.sh"
 		tar -czf "$name.tar.gz" "$name"
 	done
-	rm -r "coordfs-0.10.0-linux-$(uname -m)"
-	expect_equal "coordfs-0.10.0-linux-$(uname -m)" "$(recipe install | sh -e)" "what is installed"
+	rm -r "coordfs-0.10.0+dev-linux-$(uname -m)"
+	expect_equal "coordfs-0.10.0+dev-linux-$(uname -m)" "$(recipe install | sh -e)" "what is installed"
 }
 
 # manual.sh runs them under systemd and cron.
