@@ -3,6 +3,7 @@
  */
 #include "ctl/cron/check.h"
 
+#include <ctype.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <strings.h>
@@ -201,26 +202,57 @@ static bool is_used(const struct crontab *tab, const char *name)
 	return is;
 }
 
+static bool is_misspelt(const char *name)
+{
+	static const char *const known[] = {"CRON_NOTIFY", "CRON_TZ", "CRONTAB_NAME"};
+	bool is = false;
+
+	for (size_t i = 0; i < ARRAY_SIZE(known); i++) {
+		if (strcmp(name, known[i]) == 0) {
+			return false;
+		}
+		is |= cron_resembles(name, known[i]) ||
+		      strncasecmp(name, known[i], strcspn(known[i], "_") + 1) == 0;
+	}
+	return is;
+}
+
+static bool refers_to_path(const char *value)
+{
+	for (const char *at = value; (at = strstr(at, "$PATH")) != NULL;) {
+		at += strlen("$PATH");
+		if (!isalnum((unsigned char)*at) && *at != '_') {
+			return true;
+		}
+	}
+	return strstr(value, "${PATH}") != NULL;
+}
+
 static void warn_of_variable(const struct crontab *tab, size_t i)
 {
 	CLEANUP(freep) char *name = xstrdup(tab->variables[i]), *shown = NULL;
+	const bool is_last = tab->n_jobs > 0 && i >= tab->jobs[tab->n_jobs - 1].n_variables;
+	bool is_command;
 
 	name[strcspn(name, "=")] = '\0';
-	if (strcmp(name, "CRON_NOTIFY") == 0) {
-		if (tab->n_jobs > 0 && i >= tab->jobs[tab->n_jobs - 1].n_variables) {
-			(void)fputs(
-				"coordctl: warning: CRON_NOTIFY is below all jobs, and counts only "
-				"for jobs below it: move it to the top\n",
-				stderr);
-		}
-	} else if ((strncasecmp(name, "CRON_", strlen("CRON_")) == 0 ||
-			   strncasecmp(name, "CRONTAB_", strlen("CRONTAB_")) == 0) &&
-		   strcmp(name, "CRON_TZ") != 0 && strcmp(name, "CRONTAB_NAME") != 0 &&
-		   !is_used(tab, name)) {
-		shown = table_name(name);
+	shown = table_name(name);
+	is_command = strcmp(name, "CRON_NOTIFY") == 0;
+	if (is_last && (is_command || strcmp(name, "CRON_TZ") == 0)) {
+		(void)fprintf(stderr,
+			"coordctl: warning: %s is below all jobs, and counts only for jobs below "
+			"it: move it to the top\n",
+			shown);
+	}
+	if (is_misspelt(name) && !is_used(tab, name)) {
 		(void)fprintf(stderr,
 			"coordctl: warning: %s is only passed on to the jobs: is CRON_NOTIFY, "
 			"CRON_TZ or CRONTAB_NAME meant?\n",
+			shown);
+	}
+	if (!is_command && refers_to_path(tab->variables[i])) {
+		(void)fprintf(stderr,
+			"coordctl: warning: %s has $PATH, which a crontab does not expand: write "
+			"the directories out\n",
 			shown);
 	}
 }
@@ -250,10 +282,10 @@ void cron_warn(const struct crontab *tab)
 			"and settings above it are not used\n",
 			tab->unused_settings_line);
 	}
-	if (tab->misspelt_line != 0) {
+	for (size_t i = 0; i < tab->n_misspelt; i++) {
 		(void)fprintf(stderr,
 			"coordctl: warning: line %u sets nothing: is '# %s:' meant?\n",
-			tab->misspelt_line, tab->misspelt);
+			tab->misspelt[i].line, tab->misspelt[i].meant);
 	}
 	for (size_t i = 0; i < tab->n_jobs && tab->prefix[0] == '\0'; i++) {
 		warn_of_repeat(tab, &tab->jobs[i]);

@@ -104,19 +104,18 @@ static bool take_name(struct reader *r, const char *name)
 	return true;
 }
 
-/* Are the words the same but for their case, and one wrong, missing, extra or swapped letter? */
-static bool resembles(const char *word, const char *setting)
+bool cron_resembles(const char *word, const char *meant)
 {
-	for (; *word != '\0' && tolower((unsigned char)*word) == *setting; word++) {
-		setting++;
+	for (; *word != '\0' && strncasecmp(word, meant, 1) == 0; word++) {
+		meant++;
 	}
-	if (*word == '\0' || *setting == '\0') {
-		return strlen(word) + strlen(setting) <= 1;
+	if (*word == '\0' || *meant == '\0') {
+		return strlen(word) + strlen(meant) <= 1;
 	}
-	return strcasecmp(word + 1, setting + 1) == 0 || strcasecmp(word, setting + 1) == 0 ||
-	       strcasecmp(word + 1, setting) == 0 ||
-	       (word[0] == setting[1] && word[1] == setting[0] &&
-		       strcasecmp(word + 2, setting + 2) == 0);
+	return strcasecmp(word + 1, meant + 1) == 0 || strcasecmp(word, meant + 1) == 0 ||
+	       strcasecmp(word + 1, meant) == 0 ||
+	       (strncasecmp(word, meant + 1, 1) == 0 && strncasecmp(word + 1, meant, 1) == 0 &&
+		       strcasecmp(word + 2, meant + 2) == 0);
 }
 
 static void note_misspelling(struct reader *r, const char *word)
@@ -124,11 +123,14 @@ static void note_misspelling(struct reader *r, const char *word)
 	static const char *const meant[][2] = {{"name", "name"}, {"retries", "retries"},
 		{"retry", "retries"}, {"retry-delay", "retry-delay"}, {"grace", "grace"},
 		{"max-time", "max-time"}, {"timeout", "max-time"}};
+	struct crontab *tab = r->tab;
 
 	for (size_t i = 0; i < ARRAY_SIZE(meant); i++) {
-		if (resembles(word, meant[i][0])) {
-			r->tab->misspelt_line = r->line;
-			r->tab->misspelt = meant[i][1];
+		if (cron_resembles(word, meant[i][0])) {
+			GROW(tab->misspelt, tab->misspelt_cap, tab->n_misspelt + 1);
+			tab->misspelt[tab->n_misspelt++] =
+				(struct cron_misspelling){r->line, meant[i][1]};
+			return;
 		}
 	}
 }
@@ -495,5 +497,6 @@ void crontab_fini(struct crontab *tab)
 	}
 	free(tab->jobs);
 	free(tab->variables);
+	free(tab->misspelt);
 	*tab = (struct crontab){0};
 }

@@ -37,6 +37,12 @@ struct cron_job {
 	size_t n_variables; /* so many of the crontab's stand before it */
 };
 
+/* A comment that resembles a setting. */
+struct cron_misspelling {
+	unsigned line;
+	const char *meant;
+};
+
 struct crontab {
 	char prefix[CRONTAB_NAME_MAX + 2]; /* CRONTAB_NAME and a slash; "": it has no name */
 	struct cron_job *jobs;             /* owned */
@@ -46,8 +52,8 @@ struct crontab {
 	/* The zone of this machine when the crontab was read. */
 	char local_zone[ZONE_NAME_MAX + 1];
 	unsigned unused_settings_line; /* the last job that is commented out with settings; or 0 */
-	unsigned misspelt_line;        /* the last comment that resembles a setting; or 0 */
-	const char *misspelt;          /* that setting */
+	struct cron_misspelling *misspelt; /* owned */
+	size_t n_misspelt, misspelt_cap;
 	char error[CRONTAB_ERROR_MAX + 1]; /* why it was refused, with the number of the line */
 };
 
@@ -69,6 +75,9 @@ const char *cron_short_name(const char *name);
 bool crontab_name_is_valid(const char *name, size_t len);
 /* Can a job have this name? */
 bool cron_name_is_valid(const char *name);
+
+/* Are the words the same but for their case, and one wrong, missing, extra or swapped letter? */
+bool cron_resembles(const char *word, const char *meant);
 
 /* Names of jobs for a message: as many as fit, and the number of the others. Initialise the text
  * with what stands for none, and the rest with zeros. */

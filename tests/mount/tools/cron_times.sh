@@ -67,6 +67,23 @@ variables_without_their_effect_are_named() {
 	test ! -s "$work/said"
 }
 
+# shellcheck disable=SC2016 # nothing is to expand them
+each_mistake_of_a_setting_is_named() {
+	local name
+	printf '%s\n' CRONNOTIFY=page CRONTZ=UTC CRONTABNAME=shop CORN_TZ=UTC CRONITOR_KEY=1 'PATH=/opt/bin:$PATH' 'TOOLS=${PATH}:/opt' \
+		'OTHER=$PATHS' 'CRON_NOTIFY=PATH=$PATH:/opt page' '# retrys: 2' '# graec: 1h' '@daily true' CRON_TZ=UTC >"$work/odd"
+	coordctl cron --check "$work/odd" 2>"$work/said"
+	for name in CRONNOTIFY CRONTZ CRONTABNAME CORN_TZ; do
+		grep "$name is only passed on" "$work/said"
+	done
+	grep -F 'PATH has $PATH' "$work/said"
+	grep -F 'TOOLS has $PATH' "$work/said"
+	grep "line 10 sets nothing: is '# retries:' meant" "$work/said"
+	grep "line 11 sets nothing: is '# grace:' meant" "$work/said"
+	grep "CRON_TZ is below all jobs" "$work/said"
+	expect_equal 9 "$(wc -l <"$work/said")" "warnings"
+}
+
 run_cases generated_schedules_have_the_times_of_croniter a_change_of_the_clocks_is_handled_as_by_cron \
 	the_example_of_the_manual_prints_what_it_shows a_wrong_line_is_named likely_mistakes_are_named \
-	no_name_is_printed_that_depends_on_earlier_edits variables_without_their_effect_are_named
+	no_name_is_printed_that_depends_on_earlier_edits variables_without_their_effect_are_named each_mistake_of_a_setting_is_named

@@ -87,8 +87,8 @@ static void each_setting_is_named_if_it_is_too_large_or_misspelt(void **state)
 
 		assert_false(crontab_parse(&refused, large, strlen(large)));
 		assert_non_null(strstr(refused.error, TEXT("line 1: '%s' ", s->word)));
-		assert_non_null(misspelt.misspelt);
-		assert_string_equal(misspelt.misspelt, s->word);
+		assert_int_equal(misspelt.n_misspelt, 1);
+		assert_string_equal(misspelt.misspelt[0].meant, s->word);
 	}
 }
 
