@@ -100,8 +100,10 @@ void ctl_leave_pipes(void);
 char *ctl_find_socket(const struct ctl *ctl);
 /* The same, but if no cluster is named and no node runs, the socket of the unit coordd.service. */
 char *ctl_find_socket_or_usual(const struct ctl *ctl);
-/* Sets `socket` likewise, unless it is set. With -w, first waits for so long until a node listens
- * there, and takes the time off the command's own wait. */
+/* As ctl_find_socket(), but returns NULL if there is none. */
+char *ctl_find_socket_if_any(const struct ctl *ctl);
+/* Sets `socket` as ctl_find_socket() finds it, unless it is set. With -w, first waits for so long
+ * until a node listens there, and takes the time off the command's own wait. */
 void ctl_await_socket(struct ctl *ctl);
 /* Does this process see a mounted tree? */
 bool ctl_has_mount(void);

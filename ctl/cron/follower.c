@@ -420,14 +420,19 @@ static void estimate_deadlines(const struct cron_service *v)
 
 void cron_follow(const struct cron_service *v)
 {
-	struct follower f = {
-		v, client_new(v->ctl->socket), .copy = copy_of(v), .view.is_first = true};
+	struct follower f = {v, .view.is_first = true};
 	char version[CRON_VERSION_BYTES] = "", seen[CRON_VERSION_BYTES] = "";
 	const uint64_t unsent_ms = v->shared->unsent_ms;
 	int64_t offset_ms, now_ms;
 	uint64_t restored_ms;
 
 	estimate_deadlines(v);
+	if (v->ctl->socket == NULL) {
+		free(ctl_find_socket(v->ctl)); /* says why there is none */
+		ctl_end(CTL_FAILED);
+	}
+	f.client = client_new(v->ctl->socket);
+	f.copy = copy_of(v);
 	offset_ms = learn_time(&f);
 	restored_ms = cluster_time_restored_ms();
 	f.copy.unsent = unsent_ms != 0 ? ((int64_t)unsent_ms + offset_ms) / 1000 : 0;

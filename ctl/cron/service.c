@@ -325,6 +325,14 @@ static void watch_jobs(struct scheduler *s, uint64_t now_ms)
 	}
 }
 
+/* A node that is not found is an outage like any other, so the service goes on without one. */
+static void find_node(struct ctl *ctl)
+{
+	if (ctl->socket == NULL) {
+		ctl->socket = ctl_find_socket_if_any(ctl);
+	}
+}
+
 static void serve(struct scheduler *s)
 {
 	uint64_t until_ms;
@@ -333,6 +341,7 @@ static void serve(struct scheduler *s)
 		const uint64_t now_ms = ctl_now_ms();
 
 		if (now_ms >= s->look_ms) {
+			find_node(s->service.ctl);
 			follow_file(s);
 			watch_jobs(s, now_ms);
 		}
@@ -375,7 +384,8 @@ static void stop(struct scheduler *s)
 	while (s->follower.pid != 0) { /* it would post that the machine runs */
 		(void)sleep_until(s, ctl_now_ms() + LOOK_MS);
 	}
-	if (!s->service.shared->is_name_refused && is_silent_child(SIGN_OFF_MAX_S)) {
+	if (s->service.ctl->socket != NULL && !s->service.shared->is_name_refused &&
+		is_silent_child(SIGN_OFF_MAX_S)) {
 		cron_sign_off(&s->service);
 		_exit(CTL_OK);
 	}
@@ -467,7 +477,7 @@ int ctl_cron(const struct ctl *ctl)
 	}
 	name_machine(ctl, s.service.host);
 	signals_act_as_init();
-	ctl_await_socket(&own);
+	find_node(&own);
 	s.service.shared = ctl_shared(sizeof *s.service.shared);
 	cron_outage_init();
 	(void)ctl_need(pipe2(ends, O_CLOEXEC));

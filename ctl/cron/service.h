@@ -36,7 +36,7 @@ struct cron_shared {
 };
 
 struct cron_service {
-	const struct ctl *ctl;
+	struct ctl *ctl;  /* has no socket until a node is found, and no turn begins before that */
 	const char *path; /* of the crontab; absolute */
 	char host[CRON_HOST_MAX + 1];
 	char copy[CRONTAB_NAME_MAX + CRON_HOST_MAX +

@@ -183,6 +183,22 @@ bool ctl_has_mount(void)
 
 /* --- a cluster that is asked for ------------------------------------------------------- */
 
+static const char *cluster_of(const struct ctl *ctl)
+{
+	return ctl->cluster != NULL ? ctl->cluster : getenv("COORDFS_CLUSTER");
+}
+
+static bool is_unknown_name(const char *name)
+{
+	struct places places;
+
+	if (!places_is_name(name)) {
+		return false;
+	}
+	places = places_of(name);
+	return access(places.dir, F_OK) < 0 && errno == ENOENT;
+}
+
 static char *socket_of_name(const char *name)
 {
 	struct places places;
@@ -190,13 +206,13 @@ static char *socket_of_name(const char *name)
 	if (!places_is_name(name)) {
 		ctl_usage("--cluster: '%s' is neither a name nor a path with a slash", name);
 	}
-	places = places_of(name);
-	if (access(places.dir, F_OK) < 0 && errno == ENOENT) {
+	if (is_unknown_name(name)) {
 		ctl_fail(CTL_FAILED,
 			"this machine has no cluster of the name %s: add it with 'coordctl join "
 			"--client --name %s', or give a mount point, such as ./%s",
 			name, name, name);
 	}
+	places = places_of(name);
 	return xstrdup(places.socket);
 }
 
@@ -293,7 +309,7 @@ static bool is_set_up(void)
 /* With `may_lack`, returns NULL if there is no node or no mount. */
 static char *find(const struct ctl *ctl, bool may_lack)
 {
-	const char *cluster = ctl->cluster != NULL ? ctl->cluster : getenv("COORDFS_CLUSTER");
+	const char *cluster = cluster_of(ctl);
 
 	if (cluster == NULL) {
 		return is_set_up() ? xstrdup(MACHINE_SOCKET) : only_socket(may_lack);
@@ -309,9 +325,16 @@ char *ctl_find_socket(const struct ctl *ctl)
 
 char *ctl_find_socket_or_usual(const struct ctl *ctl)
 {
-	char *found = find(ctl, ctl->cluster == NULL && getenv("COORDFS_CLUSTER") == NULL);
+	char *found = find(ctl, cluster_of(ctl) == NULL);
 
 	return found != NULL ? found : xstrdup(MACHINE_SOCKET);
+}
+
+char *ctl_find_socket_if_any(const struct ctl *ctl)
+{
+	const char *cluster = cluster_of(ctl);
+
+	return cluster != NULL && is_unknown_name(cluster) ? NULL : find(ctl, true);
 }
 
 /* Other errors are left for the first request to report. */

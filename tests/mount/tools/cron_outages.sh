@@ -9,9 +9,9 @@
 # shellcheck source=tests/lib/cron.sh
 . "$SOURCE/tests/lib/cron.sh"
 
-serve_with_own_clock() {
+with_own_clock() { # COMMAND...
 	ln -s 0 uptime
-	WRONG_UPTIME=$PWD/uptime LD_PRELOAD=$TOOLS/mount_wrong_clock.so ASAN_OPTIONS=${ASAN_OPTIONS:-}:verify_asan_link_order=0 serve 1
+	WRONG_UPTIME=$PWD/uptime LD_PRELOAD=$TOOLS/mount_wrong_clock.so ASAN_OPTIONS=${ASAN_OPTIONS:-}:verify_asan_link_order=0 "$@"
 }
 
 let_pass() { ln -s $(($(readlink uptime) + $1 * 60)) uptime.new && mv -T uptime.new uptime; } # MINUTES
@@ -38,7 +38,7 @@ each_long_outage_is_told_once() {
 	begin
 	: >told
 	write crontab CRONTAB_NAME=shop "$NOTIFY; $UNTIL_GO" '# name: save' "$NEVER touch ran"
-	serve_with_own_clock
+	with_own_clock serve 1
 	for _ in 1 2; do
 		job_runs
 		let_pass 9
@@ -68,11 +68,36 @@ a_service_that_starts_in_an_outage_tells_until_that_works() {
 	begin
 	mc stop 1
 	write crontab 'CRON_NOTIFY=echo >>tries; test -e works && touch told' '# name: save' "$NEVER touch ran"
-	serve_with_own_clock
+	with_own_clock serve 1
 	wait_until 30 in_time test -e tries
 	touch works
 	wait_until 30 in_time test -e told
 	mc up
+	job_runs
+	stop 1
+}
+
+serve_cluster() { # CLUSTER
+	env -u COORDFS_SOCKET "$BUILD/coordctl" --cluster "$1" cron --machine n1 crontab 2>>said1 &
+	services[1]=$!
+}
+
+# Checks L11.
+a_service_that_finds_no_node_tells_and_goes_on() {
+	local missing
+	for missing in "absent-$port" ./tree; do
+		begin
+		write crontab "$NOTIFY" '# name: save' "$NEVER touch ran" '# name: due' '# grace: 1s' '@every 1s true'
+		with_own_clock serve_cluster "$missing"
+		wait_until 10 grep -E 'has no cluster of the name|no tree is mounted' said1
+		wait_until 30 in_time test -s news
+		grep -F "$PWD/crontab on n1 does not run as written" news
+		if [ "$missing" != ./tree ]; then
+			kill "${services[1]}" # it has no lasting child, for which `stop` would wait
+			wait "${services[1]}"
+		fi
+	done
+	ln -s "$cluster/mnt1" tree
 	job_runs
 	stop 1
 }
@@ -148,4 +173,5 @@ a_token_that_is_refused_at_the_start_is_told() {
 )
 cluster_up 3 --http-token "$work/tokens"
 run_cases each_long_outage_is_told_once a_service_that_starts_in_an_outage_tells_until_that_works times_that_the_backup_lacks_are_told \
-	times_of_an_edit_in_an_outage_are_told a_token_that_is_refused_at_the_start_is_told each_fault_of_each_request_of_a_turn_is_told
+	times_of_an_edit_in_an_outage_are_told a_token_that_is_refused_at_the_start_is_told each_fault_of_each_request_of_a_turn_is_told \
+	a_service_that_finds_no_node_tells_and_goes_on
