@@ -34,7 +34,7 @@ static struct cron_copy copy_of(const struct cron_service *v)
 {
 	return (struct cron_copy){&v->tab, v->path, v->host, v->copy, v->refusal, v->version,
 		.user = client_is_url(v->ctl->socket) ? UINT32_MAX : geteuid(),
-		.written = v->written, .age_s = v->age_s};
+		.written = v->written};
 }
 
 static void post_copy(const struct cron_copy *copy, struct client *c, bool is_running)

@@ -235,7 +235,6 @@ static void use_crontab(struct scheduler *s, const struct crontab *tab)
 	v->version = cron_version_of(tab);
 	if (v->shared->unsent_ms == 0) {
 		v->shared->unsent_ms = ctl_now_ms();
-		v->age_s = MAX(time(NULL) - v->written, 0);
 	}
 	v->refusal[0] = '\0';
 	name_copy(v, tab);

@@ -54,26 +54,18 @@ static bool note_orphaned(const struct planner *p)
 	return since != 0 && p->view->now - since >= CRON_RESTART_S;
 }
 
-/* Has this machine run the crontab before? Otherwise another cron may have had its jobs. */
-static bool is_known(const struct planner *p)
-{
-	return p->is_named ? planner_value(p, p->own->name, CRON_LAST_VERSION)->text != NULL
-			   : p->version.json != NULL;
-}
-
-/* An edit is late if the cluster or the service was away, or if the file is older than the restore.
- */
+/* An edit is late if the cluster was away, or if the file is older than the restore. Otherwise the
+ * age of the file says nothing: in an image, it is that of the build. */
 static struct cron_claim claim_of(const struct planner *p, bool is_edit)
 {
 	const struct cron_copy *own = p->own;
 	const int64_t now = p->view->now, restored = p->view->restored;
-	const int64_t unsent = own->unsent - (own->unsent != 0 && is_known(p) ? own->age_s : 0);
 	struct cron_claim claim = {own->tab, own->version, now, is_edit};
 
 	if (restored != 0 && own->written <= restored && restored <= now) {
 		claim.since = own->written;
-	} else if (now - unsent > CRON_LATE_S) {
-		claim.since = unsent;
+	} else if (now - own->unsent > CRON_LATE_S) {
+		claim.since = own->unsent;
 	}
 	return claim;
 }

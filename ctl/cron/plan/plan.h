@@ -34,7 +34,6 @@ struct cron_copy {
 	const cJSON *former; /* its keys: other prefixes under which the machine has run the file */
 	int64_t written;     /* when this machine has got the file */
 	int64_t unsent;      /* when it has read the first edit since its last round; or 0 */
-	int64_t age_s;       /* of the file at that time, if the service has started with it */
 };
 
 /* A write or removal happens only while the value is as in the view. The step's `guard` and its own

@@ -134,12 +134,13 @@ times_of_an_edit_in_an_outage_are_told() {
 	wait_until 10 job_is rebooted/moved true
 	mc stop 1 && mc stop 2
 	write crontab CRONTAB_NAME=shop "$NOTIFY" "${jobs[@]}"
-	write other CRONTAB_NAME=rebooted "$NOTIFY" "${jobs[@]}"
-	wait_until 10 grep 'has 2 jobs' said1
-	wait_until 20 has_passed $((EPOCHSECONDS + 16))
 	stop 2
-	mc up
+	write other CRONTAB_NAME=rebooted "$NOTIFY" "${jobs[@]}"
 	serve 2 other
+	wait_until 10 grep 'has 2 jobs' said1
+	wait_until 10 grep 'has 2 jobs' said2
+	wait_until 20 has_passed $((EPOCHSECONDS + 16))
+	mc up
 	for job in {shop,rebooted}/{moved,added}; do
 		wait_until 30 grep -x "$job missed" told
 	done

@@ -325,7 +325,6 @@ enum timing {
 	BEFORE_RESTORE,
 	AFTER_RESTORE,
 	IN_OUTAGE,
-	BEFORE_RESTART, /* in an outage too */
 	TIMINGS
 };
 
@@ -348,9 +347,6 @@ static void check_late_edit(const char *const crontabs[3], enum timing timing)
 	w.now += HOUR + HOUR;
 	if (timing < IN_OUTAGE) {
 		world_restore(&w, backup);
-	} else if (timing == BEFORE_RESTART) {
-		load(0, crontabs[2]);
-		w.machines[0].age_s = HOUR + HOUR;
 	}
 	pass(1);
 	deploy(0, crontabs[2]);
@@ -363,16 +359,25 @@ static void check_late_edit(const char *const crontabs[3], enum timing timing)
 	assert_int_equal(missed_at_turn(0), 0);
 }
 
-/* Another cron may have run these jobs so far. */
-static void the_first_start_of_a_machine_reports_no_past_time(void **state)
+/* Checks L29. */
+static void a_start_from_an_image_reports_no_past_time(void **state)
 {
-	load(0, X(0));
-	w.machines[0].age_s = HOUR + HOUR;
-	world_settle(&w);
-	assert_int_equal(missed_at_turn(0), 0);
+	static const char *const images[] = {A X(0) B "@daily y\n", A X(0) B "@every 1h y\n"
+									     "@every 1h z\n"};
+
+	for (size_t i = 0; i < ARRAY_SIZE(images); i++) {
+		char text[128];
+
+		(void)snprintf(text, sizeof text, "%s%s", head, images[i]);
+		world_boot(&w, 0, text, w.now - HOUR - HOUR);
+		world_settle(&w);
+		for (size_t line = 0; line < 2 + i; line++) {
+			assert_int_equal(missed_at_turn(line), 0);
+		}
+	}
 }
 
-/* The same holds here, but the lost cluster may have had the jobs too. */
+/* Another cron may have run these jobs so far, but so may the lost cluster. */
 static void a_file_that_is_older_than_the_restore_runs_no_past_time(void **state)
 {
 	CLEANUP(json_freep) cJSON *empty = cJSON_CreateObject();
@@ -527,7 +532,7 @@ int main(void)
 		BOTH(a_pause_passes_to_similar_lines_once),
 		BOTH(a_name_continues_only_its_own_job_or_a_plain_rename),
 		BOTH(another_name_waits_for_the_run_and_inherits_no_failure_or_request),
-		BOTH(the_first_start_of_a_machine_reports_no_past_time),
+		BOTH(a_start_from_an_image_reports_no_past_time),
 		UNNAMED(a_job_and_its_crontab_can_get_their_names_at_once),
 		NAMED(a_return_to_an_earlier_version_is_notified),
 		NAMED(a_return_to_a_version_without_jobs_is_notified),

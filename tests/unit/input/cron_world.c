@@ -126,8 +126,7 @@ static struct cron_copy copy_of(const struct world *w, int machine, char ret_nam
 	(void)snprintf(
 		ret_name, 64, "%s%.2s-%08x", m->tab->prefix, hosts[machine], cron_hash(path));
 	return (struct cron_copy){m->tab, path, hosts[machine], ret_name, "",
-		cron_version_of(m->tab), .written = m->written, .unsent = m->unsent,
-		.age_s = m->age_s};
+		cron_version_of(m->tab), .written = m->written, .unsent = m->unsent};
 }
 
 static void post(struct world *w, int machine, bool is_running)
@@ -145,17 +144,30 @@ void world_crash(struct world *w, int machine)
 	struct machine *m = &w->machines[machine];
 
 	cJSON_Delete(m->writes);
-	*m = (struct machine){m->tab, m->path, m->written, m->unsent, m->age_s, .is_first = true,
+	*m = (struct machine){m->tab, m->path, m->zones, m->written, m->unsent, .is_first = true,
 		.writes = cJSON_CreateArray()};
+}
+
+static void use_zones(const struct machine *m)
+{
+	assert_int_equal(m->zones != NULL ? setenv("TZDIR", m->zones, 1) : 0, 0);
+}
+
+void world_boot(struct world *w, int machine, const char *crontab, int64_t built)
+{
+	struct machine *m = &w->machines[machine];
+
+	use_zones(m);
+	m->tab = crontab_of(crontab);
+	m->written = built;
+	m->unsent = w->now;
+	world_crash(w, machine);
+	post(w, machine, true);
 }
 
 void world_load(struct world *w, int machine, const char *crontab)
 {
-	w->machines[machine].tab = crontab_of(crontab);
-	w->machines[machine].written = w->machines[machine].unsent = w->now;
-	w->machines[machine].age_s = 0;
-	world_crash(w, machine);
-	post(w, machine, true);
+	world_boot(w, machine, crontab, w->now);
 }
 
 void world_stop(struct world *w, int machine)
@@ -181,6 +193,7 @@ static bool plan(struct world *w, int machine, struct cron_view *view, struct cr
 	char name[64];
 	const struct cron_copy copy = copy_of(w, machine, name);
 
+	use_zones(m);
 	view->now = w->now;
 	view->restored = w->restored;
 	view->orphaned_since = m->orphaned_since;
@@ -339,6 +352,22 @@ void world_settle(struct world *w)
 }
 
 /* --- runs ------------------------------------------------------------------------------ */
+
+bool world_turn(struct world *w, int machine)
+{
+	const struct cron_run run = {.token = 1, .began_ms = (uint64_t)w->now * 1000};
+	const char *job = world_job(w, machine, 0);
+	struct cron_state s = world_record(w, job);
+	bool runs;
+
+	use_zones(&w->machines[machine]);
+	runs = cron_begin(&s, &run, w->restored, &(struct cron_gap){0});
+	if (runs) {
+		cron_end(&s, &(struct cron_settings){0}, CRON_DONE, w->now);
+	}
+	world_save(w, job, &s);
+	return runs;
+}
 
 void world_begin_run(struct world *w, const char *job)
 {

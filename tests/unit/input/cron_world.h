@@ -22,9 +22,9 @@
 struct machine {
 	const struct crontab *tab; /* NULL: it does not run */
 	const char *path;          /* NULL: that of the others */
-	int64_t written;           /* when it has got the crontab */
-	int64_t unsent;            /* the same, until its next round has ended */
-	int64_t age_s;             /* see cron_copy */
+	const char *zones;         /* its TZDIR; NULL: that of the test */
+	int64_t written;           /* when its crontab was written */
+	int64_t unsent;            /* when it has read that, until its next round has ended */
 	bool is_first, has_claimed;
 	int64_t orphaned_since, outdated_since;
 	cJSON *writes; /* owned: those of its step that are still to come */
@@ -57,6 +57,8 @@ const char *world_job(const struct world *w, int machine, size_t line);
 
 /* Start the machine with this crontab, or give it that as an edit. */
 void world_load(struct world *w, int machine, const char *crontab);
+/* Start the machine from an image that was built at this time. */
+void world_boot(struct world *w, int machine, const char *crontab, int64_t built);
 void world_stop(struct world *w, int machine);
 /* The cluster is made from these values, and all machines start again. */
 void world_restore(struct world *w, const cJSON *backup);
@@ -67,6 +69,8 @@ bool world_step(struct world *w, int machine);
 /* Give the machines whole rounds, until none changes a value. */
 void world_settle(struct world *w);
 
+/* The machine takes a turn at its first line. Returns whether that has run; it succeeds at once. */
+bool world_turn(struct world *w, int machine);
 /* A run of the job begins, whatever its times are. */
 void world_begin_run(struct world *w, const char *job);
 void world_end_run(struct world *w, const char *job, enum cron_result result);
