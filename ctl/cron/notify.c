@@ -73,7 +73,9 @@ static void print_notices(FILE *out, const char *name, unsigned notices, const c
 			name);
 	}
 	if ((notices & CRON_NOTICE_REVERTED) != 0) {
-		(void)fprintf(out, "The crontab of the job %s goes on with an older version: %s.\n",
+		(void)fprintf(out,
+			"The crontab of the job %s repeats an earlier deploy, or goes on with an "
+			"older version: %s.\n",
 			name,
 			rollback != NULL ? rollback
 					 : "the last machine with the newer one has gone");

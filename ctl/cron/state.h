@@ -46,7 +46,7 @@ enum cron_health {
 enum cron_notice {
 	CRON_NOTICE_HELD = 1,       /* the job has begun paused */
 	CRON_NOTICE_PAUSE_LEFT = 2, /* its line has gone, and no other has its pause */
-	CRON_NOTICE_REVERTED = 4,   /* its crontab has gone back to an older version */
+	CRON_NOTICE_REVERTED = 4,   /* its crontab has gone back to an earlier version */
 	CRON_NOTICES = 7,
 };
 

@@ -242,11 +242,12 @@ static bool has_new_edit(const struct planner *p)
 		       planner_value(p, p->own->name, CRON_LAST_VERSION), hash_text(p, text));
 }
 
-static void claim_other(const struct planner *p, const struct cron_claim *claim, bool is_older)
+/* `returns`: the cluster has had this version before. */
+static void claim_other(const struct planner *p, const struct cron_claim *claim, bool returns)
 {
 	cJSON *next = cron_version_next(&p->version, claim);
 
-	if (is_older) {
+	if (returns) {
 		cron_version_note_rollback(next, &p->version, claim->tab, p->own->host);
 	}
 	planner_write_version(p, next);
@@ -271,7 +272,7 @@ static void claim_named(struct planner *p)
 			planner_write_version(p, cron_version_next(v, &claim));
 		}
 	} else if (claim.is_edit || age < current_age) {
-		claim_other(p, &claim, age > current_age && age < CRON_VERSIONS_MAX);
+		claim_other(p, &claim, age < CRON_VERSIONS_MAX);
 	} else if (!is_outranked(p) && note_orphaned(p)) {
 		claim_other(p, &claim, true);
 	}

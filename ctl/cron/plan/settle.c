@@ -365,7 +365,7 @@ static void note_revert(struct planner *p)
 		if (s.from == 0) { /* the job may have gone before it had a record */
 			s.from = p->version.at;
 		}
-		planner_write_record(p, job, &s, "goes on with an older version of the crontab");
+		planner_write_record(p, job, &s, "goes on with an earlier version of the crontab");
 	}
 }
 

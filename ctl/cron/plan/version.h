@@ -8,13 +8,13 @@
  *   names         the job of each line, in their order
  *   jobs          the traits of these jobs (pairing.h), in the same order
  *   gone          the jobs without a line, the oldest first: {"traits", "at", "left", "followed"}
- *   rollback      sentences about the last return to an older version, for its notification
+ *   rollback      sentences about the last return to an earlier version, for its notification
  *
  * These say what remains to be done to the records, and are removed when that is done:
  *
  *   predecessors  for each renamed job, its former name
  *   added         the jobs that are new (true), or have returned (false)
- *   reverted      the job that is to notify of a return to an older version
+ *   reverted      the job that is to notify of a return to an earlier version
  *
  * 0.6.0 reads and writes only "version", "names", "jobs" and "predecessors".
  */
@@ -55,7 +55,7 @@ struct cron_claim {
 
 /* The version after `v`, whose lines get partners. The caller frees it. */
 cJSON *cron_version_next(const struct cron_version *v, const struct cron_claim *claim);
-/* Note in `next`, which follows `v`, that it is an older version, which the machine `host` has. */
+/* Note in `next`, which follows `v`, that it is an earlier version, which `host` has. */
 void cron_version_note_rollback(
 	cJSON *next, const struct cron_version *v, const struct crontab *tab, const char *host);
 void cron_version_add_gone(cJSON *version, const struct cron_line *line);

@@ -236,6 +236,21 @@ static void a_return_to_an_earlier_version_is_notified(void **state)
 	}
 }
 
+/* Checks L24. */
+static void a_canary_is_notified_when_it_leaves_and_when_it_returns(void **state)
+{
+	deploy(0, X(0));
+	deploy(1, X(0) A "@daily mail\n");
+	world_stop(&w, 1);
+	pass(CRON_RESTART_S);
+	assert_rollback(
+		"shop/a", "the copy on n0.\nJobs that stop: shop/a.\nJobs that start: none");
+	assert_int_equal(record(0).notices, 0);
+	deploy(1, X(0) A "@daily mail\n");
+	assert_rollback(world_job(&w, 1, 0),
+		"the copy on n1.\nJobs that stop: none.\nJobs that start: shop/a");
+}
+
 static void a_return_to_a_version_without_jobs_is_notified(void **state)
 {
 	deploy(0, "");
@@ -535,6 +550,7 @@ int main(void)
 		BOTH(a_start_from_an_image_reports_no_past_time),
 		UNNAMED(a_job_and_its_crontab_can_get_their_names_at_once),
 		NAMED(a_return_to_an_earlier_version_is_notified),
+		NAMED(a_canary_is_notified_when_it_leaves_and_when_it_returns),
 		NAMED(a_return_to_a_version_without_jobs_is_notified),
 		NAMED(a_copy_that_stays_outdated_is_an_obstacle),
 		BOTH(a_run_without_a_line_is_watched_until_it_ends),
