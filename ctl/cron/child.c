@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "ctl/cron/plan/version.h"
 #include "ctl/cron/service.h"
 #include "ctl/http/cluster_time.h"
 
@@ -88,7 +89,7 @@ cJSON *cron_current_version(const struct cron_service *v, struct client *c)
 bool cron_is_current(const struct cron_service *v, struct client *c, const struct cron_job *job)
 {
 	static bool has_name;
-	const int line = (int)(job - v->tab.jobs);
+	const size_t line = (size_t)(job - v->tab.jobs);
 	CLEANUP(json_freep) cJSON *current = NULL;
 	const char *name;
 
@@ -96,9 +97,8 @@ bool cron_is_current(const struct cron_service *v, struct client *c, const struc
 		return true;
 	}
 	current = cron_current_version(v, c);
-	name = cJSON_GetStringValue(cJSON_GetArrayItem(cron_item(current, "names"), line));
-	if (ctl_number(current, "version") != v->version || name == NULL ||
-		(has_name && strcmp(name, job->is.name) != 0)) {
+	name = cron_version_job(current, v->version, line);
+	if (name == NULL || (has_name && strcmp(name, job->is.name) != 0)) {
 		return false;
 	}
 	(void)snprintf(v->tab.jobs[line].is.name, sizeof job->is.name, "%s", name);

@@ -232,6 +232,17 @@ void cron_follow_job(struct cron_state *s, const struct cron_state *other)
 	}
 }
 
+bool cron_take_pause(struct cron_state *s, const struct cron_state *other, int64_t now)
+{
+	if (!is_paused_by_user(other) || s->paused) {
+		return false;
+	}
+	cron_pause(s, true, now);
+	s->held = true;
+	s->notices |= CRON_NOTICE_HELD;
+	return true;
+}
+
 void cron_await(struct cron_state *s, const char *job, uint64_t token)
 {
 	(void)snprintf(s->awaited, sizeof s->awaited, "%s", job);

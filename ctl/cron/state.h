@@ -133,6 +133,8 @@ void cron_retire(struct cron_state *s, int64_t now);
 void cron_miss_earlier(struct cron_state *s, int64_t after);
 /* A new job may be the edit of `other`: it has none of its times, and begins paused if that is. */
 void cron_follow_job(struct cron_state *s, const struct cron_state *other);
+/* The job has the command of `other` now, and is held if that is paused. */
+bool cron_take_pause(struct cron_state *s, const struct cron_state *other, int64_t now);
 void cron_await(struct cron_state *s, const char *job, uint64_t token);
 /* The awaited run has ended. `other` is the record of its job. */
 void cron_end_wait(struct cron_state *s, const char *name, const struct cron_settings *is,

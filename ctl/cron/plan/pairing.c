@@ -65,6 +65,32 @@ static struct cron_line *only_similar(struct cron_lines lines, const struct cron
 	return found;
 }
 
+/* 0: the lines have different commands, or nothing else in common. Either may be NULL. */
+static int closeness(const struct cron_line *a, const struct cron_line *b)
+{
+	if (a == NULL || b == NULL || !share(a, b, CRON_COMMAND)) {
+		return 0;
+	}
+	return 2 * share(a, b, CRON_VARIABLES) + share(a, b, CRON_SCHEDULE);
+}
+
+/* An origin is closer to the line than either is to its partner. A line that has gone passes its
+ * pause on only once. */
+static void find_origin(struct cron_lines before, struct cron_line *line)
+{
+	int best = MAX(closeness(line->partner, line), closeness(line->origin, line));
+
+	for (size_t i = 0; i < before.n; i++) {
+		const struct cron_line *old = &before.at[i];
+
+		if (closeness(old, line) > MAX(best, closeness(old, old->partner)) &&
+			(old->followed == 0 || old->partner != NULL)) {
+			best = closeness(old, line);
+			line->origin = old;
+		}
+	}
+}
+
 void cron_pair(struct cron_lines before, struct cron_lines gone, struct cron_lines after)
 {
 	for (int wanted = SAME_NAME; wanted > 0; wanted--) {
@@ -79,5 +105,9 @@ void cron_pair(struct cron_lines before, struct cron_lines gone, struct cron_lin
 			old->partner = line;
 			line->partner = old;
 		}
+	}
+	for (size_t i = 0; i < after.n; i++) {
+		find_origin(before, &after.at[i]);
+		find_origin(gone, &after.at[i]);
 	}
 }

@@ -4,6 +4,9 @@
  * A line with a `# name:` continues the job of that name, or else the line that had its command and
  * its variables. Any other line continues the job with its command, or else the only line of its
  * schedule and program that has gone, if it is the only one that has come.
+ *
+ * So a command can pass to another job, as when two lines swap their names. The line that had the
+ * command is then the origin of the line that has it now.
  */
 #ifndef COORDFS_CTL_CRON_PAIRING_H
 #define COORDFS_CTL_CRON_PAIRING_H
@@ -26,6 +29,7 @@ struct cron_line {
 	const char *name;                /* borrowed; NULL: the user has given none */
 	uint32_t traits[CRON_TRAITS];    /* hashes; 0: unknown */
 	const struct cron_line *partner; /* in the other version; NULL: none */
+	const struct cron_line *origin;  /* of a line of the later version; NULL: none */
 	bool is_named;                   /* by a comment */
 	bool is_shared; /* another crontab has this job too, so it cannot get another name */
 	/* Of a line that has gone: */
@@ -43,7 +47,7 @@ struct cron_lines {
 bool cron_are_similar(const struct cron_line *a, const struct cron_line *b);
 /* Does the line's job wait for its return? A job that was renamed does not. */
 bool cron_has_traits(const struct cron_line *line);
-/* Set the partners. `gone` are the lines that earlier edits have removed. */
+/* Set the partners and origins. `gone` are the lines that earlier edits have removed. */
 void cron_pair(struct cron_lines before, struct cron_lines gone, struct cron_lines after);
 
 #endif

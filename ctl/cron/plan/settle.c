@@ -269,25 +269,30 @@ static void retire_gone(struct planner *p)
 	}
 }
 
+/* Let the job wait for the run of `job`, or for the run that `job` waits for. */
+static void await_job(
+	const struct planner *p, const char *job, struct cron_state *s, bool also_active)
+{
+	const struct cron_state *other = planner_gone_record(p, job);
+
+	if (other->awaited_token != 0) {
+		job = other->awaited;
+		other = planner_gone_record(p, job);
+	}
+	if (other->last.result == CRON_RUNNING && (also_active || !cron_is_active(other))) {
+		cron_await(s, job, other->last.token);
+	}
+}
+
 /* Let the job wait for a run of a similar line that has gone. */
 static void await_similar(const struct planner *p, const struct cron_line *line,
 	struct cron_state *s, bool also_active)
 {
 	for (size_t i = 0; i < p->version.gone.n && s->awaited_token == 0; i++) {
 		const struct cron_line *old = &p->version.gone.at[i];
-		const struct cron_state *other;
-		const char *job = old->name;
 
-		if (old == line || !cron_has_traits(old) || !cron_are_similar(old, line)) {
-			continue;
-		}
-		other = planner_gone_record(p, job);
-		if (other->awaited_token != 0) {
-			job = other->awaited;
-			other = planner_gone_record(p, job);
-		}
-		if (other->last.result == CRON_RUNNING && (also_active || !cron_is_active(other))) {
-			cron_await(s, job, other->last.token);
+		if (old != line && cron_has_traits(old) && cron_are_similar(old, line)) {
+			await_job(p, old->name, s, also_active);
 		}
 	}
 }
@@ -354,6 +359,30 @@ static void open_added(struct planner *p)
 	}
 }
 
+/* A pause holds up a command also under another job's name. A new job waits for its run too. */
+static void follow_origins(struct planner *p)
+{
+	for (size_t i = 0; i < p->version.jobs.n; i++) {
+		const char *job = p->version.jobs.at[i].name;
+		const char *origin = ctl_text(part(p, "origins"), job);
+		struct cron_state s;
+		bool is_held;
+
+		if (origin[0] == '\0' || planner_record(p, job)->moved) {
+			continue;
+		}
+		s = *planner_record(p, job);
+		is_held = cron_take_pause(&s, planner_gone_record(p, origin), p->view->now);
+		if (!cron_is_active(&s) && s.awaited_token == 0) {
+			await_job(p, origin, &s, true);
+		}
+		if (is_held || s.awaited_token != 0) {
+			s.from = s.from != 0 ? s.from : p->version.at;
+			planner_write_record(p, job, &s, "");
+		}
+	}
+}
+
 static void note_revert(struct planner *p)
 {
 	const char *job = ctl_text(p->version.json, "reverted");
@@ -371,11 +400,13 @@ static void note_revert(struct planner *p)
 
 static void finish(struct planner *p)
 {
-	if (part(p, "added") != NULL || part(p, "predecessors") != NULL) {
+	if (part(p, "added") != NULL || part(p, "predecessors") != NULL ||
+		cron_first(part(p, "origins")) != NULL) {
 		cJSON *version = cJSON_Duplicate(p->version.json, true);
 
 		cJSON_DeleteItemFromObjectCaseSensitive(version, "predecessors");
 		cJSON_DeleteItemFromObjectCaseSensitive(version, "added");
+		cJSON_DeleteItemFromObjectCaseSensitive(version, "origins");
 		cJSON_DeleteItemFromObjectCaseSensitive(version, "reverted");
 		planner_write_version(p, version);
 	}
@@ -421,8 +452,8 @@ static void end_waits(struct planner *p)
 
 void cron_settle(struct planner *p)
 {
-	static void (*const stages[])(struct planner * p) = {
-		move_renamed, adopt_strays, retire_gone, open_added, note_revert, finish};
+	static void (*const stages[])(struct planner * p) = {move_renamed, adopt_strays,
+		retire_gone, open_added, follow_origins, note_revert, finish};
 
 	if (p->version.json == NULL) {
 		return;

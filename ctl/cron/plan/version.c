@@ -104,6 +104,18 @@ int cron_version_age(const struct cron_version *v, uint32_t hash)
 	return age;
 }
 
+const char *cron_version_job(const cJSON *stored, uint32_t hash, size_t line)
+{
+	const char *job =
+		cJSON_GetStringValue(cJSON_GetArrayItem(cron_item(stored, "names"), (int)line));
+
+	if (cron_number(cron_item(stored, "version")) != hash ||
+		cron_item(cron_item(stored, "origins"), job) != NULL) {
+		return NULL;
+	}
+	return job;
+}
+
 /* --- the lines of a crontab ------------------------------------------------------------ */
 
 /* The hash of the assignment that the one at `n` overrides; 0: none. */
@@ -203,6 +215,25 @@ static void add_job(cJSON *next, const struct cron_version *v, const struct cron
 	}
 }
 
+static const char *job_of(const cJSON *next, struct cron_lines after, const struct cron_line *line)
+{
+	return cJSON_GetArrayItem(cron_item(next, "jobs"), (int)(line - after.at))->string;
+}
+
+static void add_origins(cJSON *next, struct cron_lines after)
+{
+	for (const struct cron_line *line = after.at; line < after.at + after.n; line++) {
+		const struct cron_line *old = line->origin;
+
+		if (old != NULL) {
+			(void)cJSON_AddStringToObject(cron_item(next, "origins"),
+				job_of(next, after, line),
+				old->partner != NULL ? job_of(next, after, old->partner)
+						     : old->name);
+		}
+	}
+}
+
 void cron_version_add_gone(cJSON *version, const struct cron_line *line)
 {
 	cJSON *all = cron_item(version, "gone"), *gone;
@@ -219,8 +250,10 @@ void cron_version_add_gone(cJSON *version, const struct cron_line *line)
 static bool is_followed(const struct cron_line *old, struct cron_lines after)
 {
 	for (const struct cron_line *line = after.at; line < after.at + after.n; line++) {
-		if ((line->partner == NULL || (line->partner->left != 0 && old->left == 0)) &&
-			cron_are_similar(old, line)) {
+		const bool has_come =
+			line->partner == NULL || (line->partner->left != 0 && old->left == 0);
+
+		if (line->origin == old || (has_come && cron_are_similar(old, line))) {
 			return true;
 		}
 	}
@@ -239,7 +272,7 @@ static void add_gone(cJSON *next, struct cron_lines before, struct cron_lines af
 		}
 		if (line.partner != NULL) {
 			line = (struct cron_line){line.name};
-		} else if (line.followed == 0 && is_followed(&line, after)) {
+		} else if (line.followed == 0 && is_followed(&before.at[i], after)) {
 			line.followed = serial;
 		}
 		if (line.left == 0) {
@@ -259,7 +292,7 @@ static uint32_t hash_of_name(const struct crontab *tab)
 
 cJSON *cron_version_next(const struct cron_version *v, const struct cron_claim *claim)
 {
-	static const char *const objects[] = {"names", "jobs", "predecessors", "added"};
+	static const char *const objects[] = {"names", "jobs", "predecessors", "added", "origins"};
 	const struct crontab *tab = claim->tab;
 	const struct cron_lines after = cron_lines_of(tab);
 	cJSON *next = cJSON_CreateObject();
@@ -287,6 +320,7 @@ cJSON *cron_version_next(const struct cron_version *v, const struct cron_claim *
 	for (size_t i = 0; i < after.n; i++) {
 		add_job(next, v, &tab->jobs[i], &after.at[i]);
 	}
+	add_origins(next, after);
 	add_gone(next, v->gone, after);
 	add_gone(next, v->jobs, after);
 	free(after.at);

@@ -14,9 +14,11 @@
  *
  *   predecessors  for each renamed job, its former name
  *   added         the jobs that are new (true), or have returned (false)
+ *   origins       for each job whose command was that of another job, the name of that job
  *   reverted      the job that is to notify of a return to an earlier version
  *
- * 0.6.0 reads and writes only "version", "names", "jobs" and "predecessors".
+ * 0.6.0 reads and writes only "version", "names", "jobs" and "predecessors". Releases up to 0.8.0
+ * ignore "origins".
  */
 #ifndef COORDFS_CTL_CRON_VERSION_H
 #define COORDFS_CTL_CRON_VERSION_H
@@ -40,6 +42,10 @@ void cron_version_fini(struct cron_version *v);
 bool cron_version_has(const struct cron_version *v, const char *job);
 /* 0 for the newest hash, and more for older ones. CRON_VERSIONS_MAX: it is unknown. */
 int cron_version_age(const struct cron_version *v, uint32_t hash);
+
+/* The job that a machine with the version `hash` may start for a line. NULL: another version is
+ * stored, or the job may yet get a pause from its origin. */
+const char *cron_version_job(const cJSON *stored, uint32_t hash, size_t line);
 
 /* The lines of a crontab. The caller frees them. */
 struct cron_lines cron_lines_of(const struct crontab *tab);

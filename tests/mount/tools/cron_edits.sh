@@ -53,6 +53,20 @@ a_job_is_renamed_twice_during_a_run_that_is_lost() {
 	wait_until 10 results_are third "lost done"
 }
 
+a_paused_command_stays_paused_when_two_lines_swap_their_names() {
+	begin
+	write crontab CRONTAB_NAME=shop "$NOTIFY" '# name: a' "$NEVER touch purged" '# name: b' "$NEVER true"
+	serve 1
+	wait_until 10 job_is shop/b true
+	wait_until 10 ctl cron pause shop/a
+	write crontab CRONTAB_NAME=shop "$NOTIFY" '# name: b' "$NEVER touch purged" '# name: a' "$NEVER true"
+	wait_until 20 grep 'job shop/b is paused' news
+	job_is shop/b '.state == "paused"'
+	start shop/b
+	wait_until 10 test -e purged
+	stop 1
+}
+
 a_failure_is_told_by_a_machine_that_is_outdated_meanwhile() {
 	begin
 	write a CRONTAB_NAME=shop "$NOTIFY" '# name: save' "$NEVER $UNTIL_GO; false"
@@ -251,6 +265,7 @@ times_that_a_later_run_makes_up_for_are_skipped() {
 )
 cluster_up 3 --http-token "$work/tokens"
 run_cases new_lines_wait_for_the_run_of_a_similar_one a_job_is_renamed_twice_during_a_run_that_is_lost \
+	a_paused_command_stays_paused_when_two_lines_swap_their_names \
 	a_failure_is_told_by_a_machine_that_is_outdated_meanwhile a_job_returns_with_its_line the_others_go_on_when_a_canary_leaves \
 	the_others_go_on_while_a_canary_finishes_its_run a_stopped_run_without_a_line_is_told a_lost_run_without_a_line_is_told \
 	a_machine_that_undoes_a_deploy_is_told a_notification_that_fails_waits_for_a_minute_on_all_machines \

@@ -176,6 +176,57 @@ static void a_name_continues_only_its_own_job_or_a_plain_rename(void **state)
 	}
 }
 
+#define Y "@daily y\n"
+
+static void a_pause_follows_its_command_to_another_job(void **state)
+{
+	static const struct {
+		const char *before, *between, *after;
+		bool is_held;
+	} edits[] = {
+		{A X(0), NULL, B X(0) A Y, true},
+		{A X(0), NULL, X(0) A Y, true},
+		{A X(0), NULL, B "@daily x 0\n" A Y, true},
+		{A X(0), NULL, "V=1\n" B X(0) A Y, true},
+		{A X(0), "", B "@daily x 0\n" A Y, true},
+		{A X(0) B Y, NULL, B X(0) A Y, true},
+		{A X(0) B Y, NULL, B X(0), true},
+		{A X(0) B Y, B Y, B X(0), true},
+		{"V=1\n" A X(0) "V=2\n" B X(0), NULL, "V=1\n" B X(0) "V=2\n" A X(0), true},
+		{A X(0), NULL, B X(0) A X(0)},
+		{A X(0) B X(0), NULL, B X(0) A Y},
+		{A X(0), NULL, "V=1\n" B "@daily x 0\n" A Y},
+	};
+
+	for (size_t i = 0; i < ARRAY_SIZE(edits); i++) {
+		world_fini(&w);
+		w = world_new();
+		deploy_used(edits[i].before);
+		if (edits[i].between != NULL) {
+			deploy(0, edits[i].between);
+		}
+		deploy(0, edits[i].after);
+		assert_int_equal(record(0).paused, edits[i].is_held);
+		assert_int_equal(record(0).notices, edits[i].is_held ? CRON_NOTICE_HELD : 0);
+		assert_int_equal(w.machines[0].warnings, edits[i].is_held << CRON_WARN_HELD);
+		world_pause(&w, job(0), false);
+		deploy(0, edits[i].after);
+		assert_true(runs(0));
+	}
+}
+
+static void a_new_job_waits_for_the_run_of_its_command(void **state)
+{
+	deploy(0, A X(0));
+	world_begin_run(&w, job(0));
+	deploy(0, B X(0) A Y);
+	assert_false(record(0).paused);
+	assert_string_equal(cron_short_name(record(0).awaited), "a");
+	world_end_run(&w, job(1), CRON_DONE);
+	pass(1);
+	assert_int_equal(record(0).awaited_token, 0);
+}
+
 static void a_job_and_its_crontab_can_get_their_names_at_once(void **state)
 {
 	deploy_used("V=1\n" X(0));
@@ -548,6 +599,8 @@ int main(void)
 		BOTH(a_name_continues_only_its_own_job_or_a_plain_rename),
 		BOTH(another_name_waits_for_the_run_and_inherits_no_failure_or_request),
 		BOTH(a_start_from_an_image_reports_no_past_time),
+		BOTH(a_pause_follows_its_command_to_another_job),
+		BOTH(a_new_job_waits_for_the_run_of_its_command),
 		UNNAMED(a_job_and_its_crontab_can_get_their_names_at_once),
 		NAMED(a_return_to_an_earlier_version_is_notified),
 		NAMED(a_canary_is_notified_when_it_leaves_and_when_it_returns),

@@ -67,14 +67,14 @@ const char *world_job(const struct world *w, int machine, size_t line)
 	static char job[CRON_KEY_BYTES];
 	const struct crontab *tab = w->machines[machine].tab;
 	CLEANUP(json_freep) cJSON *version = NULL;
+	const char *name;
 
 	if (tab->prefix[0] == '\0') {
 		return tab->jobs[line].is.name;
 	}
 	version = cJSON_Parse(ctl_text(w->values, "shop/" CRON_CURRENT));
-	(void)snprintf(job, sizeof job, "%s",
-		ctl_text(cron_item(version, "names"), tab->jobs[line].is.name));
-	return ctl_number(version, "version") == cron_version_of(tab) ? job : NULL;
+	name = cron_version_job(version, cron_version_of(tab), line);
+	return name != NULL ? memcpy(job, name, strlen(name) + 1) : NULL;
 }
 
 static void read_value(const struct world *w, struct cron_view *view, const char *name)
