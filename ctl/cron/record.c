@@ -9,7 +9,8 @@
 
 #include "include/coordfs/util.h"
 
-#define NUMBER_MAX 1e14 /* beyond the milliseconds of any date; sums of such numbers fit */
+#define NUMBER_MAX 1e14  /* beyond the milliseconds of any date; sums of such numbers fit */
+#define OFFSET_MAX_S 1e6 /* beyond that of any zone */
 
 const char *const cron_result_names[CRON_RESULTS] = {
 	[CRON_NO_RUN] = "",
@@ -63,6 +64,14 @@ static void parse_run(struct cron_run *run, const cJSON *json)
 	(void)snprintf(run->host, sizeof run->host, "%s", text_of(json, "host"));
 }
 
+static void parse_offset(struct cron_state *s, const cJSON *json)
+{
+	const double value = cJSON_GetNumberValue(cJSON_GetObjectItemCaseSensitive(json, "offset"));
+
+	s->has_offset = s->next != 0 && value > -OFFSET_MAX_S && value < OFFSET_MAX_S;
+	s->offset_s = s->has_offset ? (int64_t)value : 0;
+}
+
 void cron_record_parse(struct cron_state *ret_state, const char *text)
 {
 	cJSON *json = cJSON_Parse(text + strcspn(text, "\n"));
@@ -89,6 +98,7 @@ void cron_record_parse(struct cron_state *ret_state, const char *text)
 	s->grace_s = number(json, "grace");
 	s->from = number(json, "from");
 	s->next = number(json, "next");
+	parse_offset(s, json);
 	s->skipped = (struct cron_gap){number(json, "skipped"), number(json, "until")};
 	s->paused = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(json, "paused"));
 	s->decided = number(json, "decided");
@@ -209,6 +219,9 @@ char *cron_record_text(const struct cron_state *s)
 	add_number(json, "grace", s->grace_s);
 	add_number(json, "from", s->from);
 	add_number(json, "next", s->next);
+	if (s->has_offset) {
+		(void)cJSON_AddNumberToObject(json, "offset", (double)s->offset_s);
+	}
 	add_number(json, "skipped", s->skipped.first);
 	add_number(json, "until", s->skipped.until);
 	add_flag(json, "paused", s->paused);

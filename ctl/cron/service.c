@@ -57,6 +57,7 @@ struct scheduler {
 	size_t n_children, children_cap;
 	int signals, wishes;
 	struct source read, seen; /* at the last reading, and at the last poll */
+	uint32_t zones;           /* see stamp_zones() */
 	uint64_t look_ms;
 };
 
@@ -201,6 +202,29 @@ static void restart_follower(struct scheduler *s)
 	s->follower.at_ms = 0;
 }
 
+static uint32_t stamp_zones(const struct crontab *tab)
+{
+	uint32_t stamp = 0;
+
+	for (size_t i = 0; i < tab->n_jobs; i++) {
+		if (i == 0 || strcmp(tab->jobs[i].zone, tab->jobs[i - 1].zone) != 0) {
+			stamp += zone_stamp(tab->jobs[i].zone);
+		}
+	}
+	return stamp;
+}
+
+/* The first round of a follower moves the next times to the new rules. */
+static void follow_zones(struct scheduler *s)
+{
+	const uint32_t stamp = stamp_zones(&s->service.tab);
+
+	if (stamp != s->zones) {
+		s->zones = stamp;
+		restart_follower(s);
+	}
+}
+
 /* Under another name, each line would be a second job beside that of the other machines. */
 static bool keeps_name(const struct cron_service *v, struct crontab *tab)
 {
@@ -231,6 +255,7 @@ static void use_crontab(struct scheduler *s, const struct crontab *tab)
 	restart_follower(s);
 	crontab_fini(&v->tab);
 	v->tab = *tab;
+	s->zones = stamp_zones(tab);
 	v->written = v->edition == 0 ? s->read.file.st_ctime : time(NULL);
 	v->version = cron_version_of(tab);
 	if (v->shared->unsent_ms == 0) {
@@ -342,6 +367,7 @@ static void serve(struct scheduler *s)
 		if (now_ms >= s->look_ms) {
 			find_node(s->service.ctl);
 			follow_file(s);
+			follow_zones(s);
 			watch_jobs(s, now_ms);
 		}
 		if (cron_outage_is_due()) {

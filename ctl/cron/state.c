@@ -35,11 +35,38 @@ static bool has_come(const struct cron_state *s, int64_t now)
 	return !s->paused && s->next != 0 && s->next <= now;
 }
 
+/* A time that a change of the clocks skips runs at that change, so the offset before it counts. */
+static int64_t offset_before(const struct cron_state *s, int64_t time)
+{
+	int64_t offset_s;
+
+	zone_enter(s->zone);
+	offset_s = zone_offset_s(time - 1);
+	zone_leave();
+	return offset_s;
+}
+
+static void set_next(struct cron_state *s, int64_t next)
+{
+	s->next = next;
+	s->has_offset = next != 0 && s->schedule.is_fixed && zone_exists(s->zone);
+	s->offset_s = s->has_offset ? offset_before(s, next) : 0;
+}
+
+/* The moment that `next` stands for, by the zone data of this machine. */
+static int64_t own_next(const struct cron_state *s)
+{
+	if (!s->has_offset || !zone_exists(s->zone)) {
+		return s->next;
+	}
+	return next_after(s, s->next + s->offset_s - offset_before(s, s->next) - 1);
+}
+
 /* `from` never goes back, so a machine whose clock is behind repeats no time. */
 static void count_from(struct cron_state *s, int64_t now)
 {
 	s->from = MAX(s->from, now);
-	s->next = next_after(s, s->from);
+	set_next(s, next_after(s, s->from));
 }
 
 /* The last run has failed, and is not repeated. */
@@ -61,10 +88,11 @@ static void widen(struct cron_gap *gap, struct cron_gap by)
 }
 
 /* Moves `next` behind `now`. Returns the latest time that is within the grace time, and after the
- * restore; 0: none. */
+ * restore; 0: none. If other zone data has given `next`, that time does not come a second time. */
 static int64_t take_time(struct cron_state *s, int64_t now, int64_t restored, struct cron_gap *gap)
 {
 	const int64_t first = s->next, earliest = MAX(now - s->grace_s, restored + 1);
+	const int64_t own = own_next(s);
 	int64_t t = first >= earliest ? first : next_after(s, earliest - 1), latest = 0;
 
 	if (first < earliest && s->missed != first) {
@@ -77,7 +105,8 @@ static int64_t take_time(struct cron_state *s, int64_t now, int64_t restored, st
 	if (latest != first) {
 		widen(gap, (struct cron_gap){first, latest != 0 ? latest : now});
 	}
-	count_from(s, now);
+	s->from = MAX(s->from, now);
+	set_next(s, next_after(s, MAX(s->from, own)));
 	return latest;
 }
 
@@ -107,9 +136,18 @@ static void take_line(struct cron_state *s, const struct cron_job *job, int64_t 
 	s->schedule = job->schedule;
 	memcpy(s->zone, job->zone, sizeof s->zone);
 	s->differs[0] = '\0';
+	s->has_offset = false; /* a time that has come is of the former line */
 	if (!has_come(s, now)) {
 		count_from(s, now);
 	}
+}
+
+static bool agrees_on_next(const struct cron_state *s, const struct cron_job *job)
+{
+	if (s->has_offset && strcmp(s->zone, job->zone) == 0) {
+		return own_next(s) == s->next;
+	}
+	return schedule_next(&job->schedule, job->zone, s->from) == s->next;
 }
 
 /* Zones have several names, so they are compared by the next time. One that has come may be of an
@@ -135,12 +173,33 @@ bool cron_compare(struct cron_state *s, const struct cron_job *job, const char *
 	if (agrees && has_come(s, now)) {
 		return false;
 	}
-	agrees = agrees && schedule_next(&job->schedule, job->zone, s->from) == s->next;
+	agrees = agrees && agrees_on_next(s, job);
 	if (strcmp(s->differs, agrees ? host : "") != 0) {
 		return false;
 	}
 	(void)snprintf(s->differs, sizeof s->differs, "%s", agrees ? "" : host);
 	return true;
+}
+
+/* A time that has passed by the new rule runs now, as one that summer time skips. Without an
+ * offset, a fixed time stays, since it is unknown on which day the new rule has it. */
+bool cron_follow_zone(struct cron_state *s, int64_t now)
+{
+	const struct cron_state was = *s;
+	const int64_t own = own_next(s);
+
+	if (s->schedule.text[0] == '\0' || !zone_exists(s->zone)) {
+		return false;
+	}
+	if (own < s->next && own <= now) {
+		s->next = MIN(s->next, now);
+		s->offset_s += was.next - s->next;
+	} else if (own != s->next) {
+		set_next(s, own);
+	} else if (s->next > now && (!s->schedule.is_fixed || next_after(s, s->from) == s->next)) {
+		set_next(s, next_after(s, MAX(s->from, now)));
+	}
+	return s->next != was.next || s->has_offset != was.has_offset;
 }
 
 /* The schedule may have been that machine's alone. */
@@ -213,7 +272,7 @@ void cron_retire(struct cron_state *s, int64_t now)
 	s->schedule = (struct schedule){0};
 	s->differs[0] = '\0';
 	s->from = MAX(s->from, now);
-	s->next = 0;
+	set_next(s, 0);
 }
 
 static bool is_paused_by_user(const struct cron_state *s)

@@ -88,7 +88,11 @@ struct cron_state {
 	 * 0. */
 	uint32_t left_by;
 
-	int64_t from, next;      /* `next` is the first time after `from`; 0: there is none */
+	int64_t from, next; /* `next` is the first time after `from`; 0: there is none */
+	/* `next` + `offset_s` is the local time that `next` stands for, whatever zone data a
+	 * machine has. Only a fixed time in a zone with a name has that, and 0.8.0 drops it. */
+	bool has_offset;
+	int64_t offset_s;
 	struct cron_gap skipped; /* by a pause or an edit, and not yet in the log */
 	bool paused;
 	int64_t decided; /* when the user has paused or resumed it, for a rename; or 0 */
@@ -123,6 +127,8 @@ bool cron_lacks_state(const struct cron_state *s);
  */
 bool cron_compare(struct cron_state *s, const struct cron_job *job, const char *host,
 	bool is_edited, int64_t now);
+/* Move the next time to where the zone data of this machine has it. */
+bool cron_follow_zone(struct cron_state *s, int64_t now);
 /* A machine has dropped the line, and others still have it. */
 bool cron_drop(struct cron_state *s);
 void cron_pause(struct cron_state *s, bool paused, int64_t now);

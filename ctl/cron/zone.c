@@ -9,6 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "ctl/cron/hash.h"
 #include "include/coordfs/util.h"
 
 #define ZONES_DIR "/usr/share/zoneinfo"
@@ -19,9 +20,16 @@ static struct {
 	char *before; /* owned; NULL: TZ was not set */
 } entered;
 
-bool zone_exists(const char *name)
+static const char *path_of(const char *name, char ret_path[PATH_MAX])
 {
 	const char *dir = getenv("TZDIR");
+
+	(void)snprintf(ret_path, PATH_MAX, "%s/%s", dir != NULL ? dir : ZONES_DIR, name);
+	return ret_path;
+}
+
+bool zone_exists(const char *name)
+{
 	char path[PATH_MAX], magic[4] = "";
 	FILE *file;
 
@@ -31,13 +39,23 @@ bool zone_exists(const char *name)
 	if (strlen(name) > ZONE_NAME_MAX || name[0] == '/' || strstr(name, "..") != NULL) {
 		return false;
 	}
-	(void)snprintf(path, sizeof path, "%s/%s", dir != NULL ? dir : ZONES_DIR, name);
-	file = fopen(path, "re");
+	file = fopen(path_of(name, path), "re");
 	if (file != NULL) {
 		(void)!fread(magic, 1, sizeof magic, file);
 		(void)fclose(file); /* it was only read */
 	}
 	return memcmp(magic, "TZif", sizeof magic) == 0;
+}
+
+uint32_t zone_stamp(const char *name)
+{
+	char path[PATH_MAX];
+	struct stat st;
+
+	if (name[0] == '\0' || stat(path_of(name, path), &st) < 0) {
+		return 0;
+	}
+	return XXH32(&st.st_ctim, sizeof st.st_ctim, (uint32_t)st.st_ino);
 }
 
 void zone_local_name(char ret_name[ZONE_NAME_MAX + 1])

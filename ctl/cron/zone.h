@@ -11,6 +11,8 @@
 
 /* Has this machine the rules of the zone? The C library would take any other name for UTC. */
 bool zone_exists(const char *name);
+/* A hash that changes when the file with the rules of the zone does. */
+uint32_t zone_stamp(const char *name);
 /* The name of this machine's zone; "" if the system does not tell. */
 void zone_local_name(char ret_name[ZONE_NAME_MAX + 1]);
 

@@ -377,7 +377,7 @@ static void enrol_line(struct planner *p, const char *name, const struct cron_jo
 	char message[CRON_KEY_BYTES] = "";
 	int64_t since = p->view->now;
 	const int64_t from = s.from;
-	bool is_edited;
+	bool is_edited, has_moved = false;
 
 	if (cron_may_reopen(p, name)) {
 		cron_reopen(&s, since);
@@ -392,7 +392,11 @@ static void enrol_line(struct planner *p, const char *name, const struct cron_jo
 	is_edited = s.line != line || (has_new_times(p, job) && !has_times_of(&s, job) &&
 					      !planner_value(p, name, "")->has_edit);
 	s.line = line;
-	if (!cron_compare(&s, job, p->own->host, is_edited, since)) {
+	/* Only once, or two machines with different zone data would move the time for ever. */
+	if (p->view->is_first && !planner_value(p, name, "")->has_edit) {
+		has_moved = cron_follow_zone(&s, p->view->now);
+	}
+	if (!cron_compare(&s, job, p->own->host, is_edited, since) && !has_moved) {
 		return;
 	}
 	/* The times of a late edit are only reported: a lost cluster may have run them. */

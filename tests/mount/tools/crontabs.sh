@@ -587,6 +587,23 @@ a_running_service_follows_the_zone_of_its_machine() {
 	wait_until 10 job_is shop/save '.next % 86400 == 18 * 3600'
 }
 
+install_zone() { cp "/usr/share/zoneinfo/$1" zones/new && mv zones/new zones/City; } # RULES
+
+# Without CRON_TZ, the C library keeps the rules that a process has read.
+a_running_service_follows_an_update_of_the_zone_data() {
+	begin
+	mkdir zones
+	install_zone Etc/UTC
+	write a '# name: backup' '0 3 29 2 * true'
+	write b CRONTAB_NAME=shop CRON_TZ=City '# name: save' '0 3 29 2 * true'
+	TZDIR=$PWD/zones TZ=City serve 1 a
+	TZDIR=$PWD/zones serve 2 b
+	wait_until 10 jobs_are "backup shop/save"
+	install_zone Asia/Tokyo
+	wait_until 10 job_is backup '.next % 86400 == 18 * 3600 and .differs == null'
+	wait_until 10 job_is shop/save '.next % 86400 == 18 * 3600 and .differs == null'
+}
+
 (
 	umask 077
 	echo team-0123456789abcdef >"$work/team"
@@ -622,4 +639,5 @@ run_cases the_user_decides_where_the_pause_of_an_edited_line_goes \
 	a_failure_is_told_although_its_job_has_a_new_record \
 	late_output_is_mailed_after_an_edit_and_at_a_stop \
 	a_named_crontab_follows_the_zone_of_its_machine \
-	a_running_service_follows_the_zone_of_its_machine
+	a_running_service_follows_the_zone_of_its_machine \
+	a_running_service_follows_an_update_of_the_zone_data

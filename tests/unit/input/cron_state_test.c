@@ -266,6 +266,56 @@ static void only_a_zone_with_a_name_counts_on_other_machines(void **state)
 	assert_int_equal(unsetenv("TZ"), 0);
 }
 
+/* An update of the zone data: the record keeps its times, and its zone has other rules. */
+static void update_zone(struct cron_state *s, const char *rules, int64_t now)
+{
+	(void)snprintf(s->zone, sizeof s->zone, "%s", rules);
+	(void)cron_follow_zone(s, now);
+	store(s);
+	assert_false(cron_follow_zone(s, now));
+}
+
+/* Checks L27. */
+static void a_fixed_time_moves_with_the_zone_data(void **state)
+{
+	const int64_t spring = MIDNIGHT + 92 * DAY + HOUR; /* Berlin's clocks skip 02:30 */
+	const struct cron_job job = job_of("30 2 * * *", "Europe/Berlin");
+	struct cron_state s = known(&job, spring - 3 * HOUR);
+
+	assert_int_equal(s.next, spring);
+	update_zone(&s, "Etc/GMT-1", spring - HOUR);
+	assert_int_equal(s.next, spring + HOUR / 2);
+	update_zone(&s, "Europe/Berlin", spring - HOUR);
+	assert_int_equal(begin(&s, spring, NULL), spring);
+	update_zone(&s, "Etc/GMT-1", spring + 1);
+	assert_int_equal(s.next, spring + DAY + HOUR / 2);
+	update_zone(&s, "Etc/GMT-2", spring + DAY); /* the time has passed by this rule */
+	assert_int_equal(s.next, spring + DAY);
+}
+
+static void any_other_time_follows_the_new_clock(void **state)
+{
+	const struct cron_job job = job_of("0 * * * *", "UTC");
+	struct cron_state s = known(&job, MIDNIGHT);
+
+	update_zone(&s, "Etc/GMT+1", MIDNIGHT + 1);
+	assert_int_equal(s.next, MIDNIGHT + HOUR);
+	update_zone(&s, "Asia/Kolkata", MIDNIGHT + 1);
+	assert_int_equal(s.next, MIDNIGHT + HOUR / 2);
+}
+
+static void a_record_of_0_8_0_gets_its_offset_at_the_start(void **state)
+{
+	struct cron_state s;
+
+	cron_record_parse(&s, "\n{\"schedule\":\"0 2 * * *\",\"zone\":\"UTC\",\"grace\":600,"
+			      "\"from\":1798243200,\"next\":1798250400}");
+	update_zone(&s, "UTC", MIDNIGHT);
+	assert_int_equal(s.next, MIDNIGHT + 2 * HOUR);
+	update_zone(&s, "Etc/GMT+1", MIDNIGHT);
+	assert_int_equal(s.next, MIDNIGHT + 3 * HOUR);
+}
+
 static void a_pause_leaves_times_out_but_no_request(void **state)
 {
 	const struct cron_job job = job_of("@daily", "UTC");
@@ -693,6 +743,9 @@ int main(void)
 		cmocka_unit_test(the_next_time_makes_up_for_an_interrupted_run),
 		cmocka_unit_test(the_line_that_was_edited_last_counts),
 		cmocka_unit_test(only_a_zone_with_a_name_counts_on_other_machines),
+		cmocka_unit_test(a_fixed_time_moves_with_the_zone_data),
+		cmocka_unit_test(any_other_time_follows_the_new_clock),
+		cmocka_unit_test(a_record_of_0_8_0_gets_its_offset_at_the_start),
 		cmocka_unit_test(a_pause_leaves_times_out_but_no_request),
 		cmocka_unit_test(a_failure_is_told_also_after_a_success),
 		cmocka_unit_test(a_retry_does_not_outlast_a_pause),
