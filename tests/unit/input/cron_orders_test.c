@@ -1,20 +1,31 @@
 /*
  * cron_orders_test.c - two machines and three edits of a crontab, in all orders.
  *
- * At first both machines have one job, "x 0", which is paused and still runs. Each edit reaches
+ * At first both machines have the job "x 0", which is paused and still runs. Each edit reaches
  * either machine at any moment. Between any two requests the other machine may act, and one machine
  * may crash. Each state is visited once.
  *
- *   CRON_STORIES  how many of the stories are tried at most (default 4)
+ * Further searches have a job that expires, machines that start from images, and an update of the
+ * zone data.
+ *
+ *   CRON_STORIES  how many of the stories are tried at most (default 6)
  */
 #include "tests/unit/input/cron_world.h"
 
+#include <endian.h>
+#include <unistd.h>
+
+#include "common/format.h"
 #include "ctl/cron/hash.h"
 
 #define EDITS 3
 #define X(arg) "@every 1h x " #arg "\n"
 #define A "# name: a\n"
 #define B "# name: b\n"
+#define C "# name: c\n"
+#define Y "@daily y\n"
+#define HOUR INT64_C(3600)
+#define DAY (24 * HOUR)
 
 struct story {
 	const char *name;
@@ -23,13 +34,20 @@ struct story {
 	bool ends_early; /* the run may end at any moment, and not only after the edits */
 };
 
-#define SHORT_STORIES 4
+#define SHORT_STORIES 6
 
 static const struct story stories[] = {
 	{"commands without any name", true, {X(0), X(1), X(2), X(0)}},
 	{"renames, and back", true, {SHOP A X(0), SHOP B X(0), SHOP X(0), SHOP A X(0)}},
 	{"a line returns, and gets a name", false, {X(0), "#\n", X(0), A X(0)}, true},
 	{"a line without any name returns", true, {X(0), "#\n", X(0), X(0)}, true},
+	{"a name passes to a new line", false,
+		{SHOP A X(0), SHOP B X(0) A Y, SHOP B X(0) A Y, SHOP B X(0) A Y}},
+	{"two lines swap their names", false,
+		{SHOP A X(0) B Y, SHOP B X(0) A Y, SHOP B X(0) A Y, SHOP A X(0) B Y}},
+	{"names move on", false, {SHOP A X(0) B Y, SHOP B X(0), SHOP C X(0) B Y, SHOP B X(0) C Y}},
+	{"names move without a crontab's name", false,
+		{A X(0), B X(0) A Y, B X(0) A Y, C X(0) B Y}},
 	{"other jobs, and a rollback", true, {SHOP A X(0), SHOP B X(1), SHOP X(2), SHOP A X(0)}},
 	{"a line splits, goes and returns", true, {SHOP X(0), SHOP X(1) X(2), SHOP, SHOP X(0)}},
 	{"the crontab gets a name", true, {X(0), X(1), X(2), SHOP X(2)}},
@@ -109,17 +127,39 @@ static void expect(const struct world *w, bool holds, const char *what)
 	}
 }
 
-static void check_always(const struct position *p)
+/* Only these stories have a second program, whose jobs may run. */
+static bool moves_names(const struct story *story)
+{
+	return strstr(story->crontabs[0], Y) != NULL || strstr(story->crontabs[1], Y) != NULL;
+}
+
+/* No turn begins before a first round has ended. But in a named crontab, a machine may have had its
+ * version before, and still have turns of that time. */
+static void check_first_line(const struct world *w, int machine)
+{
+	const struct machine *m = &w->machines[machine];
+	const bool may_start = !m->is_first || m->tab->prefix[0] != '\0';
+	const char *job = world_job(w, machine, 0);
+	const struct cron_state s = world_record(w, job != NULL ? job : "");
+
+	expect(w, !may_start || !cron_is_active(&s) || s.paused,
+		"no machine can start the paused command");
+}
+
+static void check_always(const struct search *search, const struct position *p)
 {
 	const struct world *w = &p->world;
 	int with_state = 0;
 
+	for (int m = 0; m < 2 && moves_names(search->story); m++) {
+		check_first_line(w, m);
+	}
 	CRON_EACH (value, w->values) {
 		if (strchr(value->string, '@') == NULL) {
 			const struct cron_state s = world_record(w, value->string);
 
 			with_state += !s.moved && s.succeeded != 0;
-			if (cron_is_active(&s)) {
+			if (cron_is_active(&s) && !moves_names(search->story)) {
 				expect(w, s.paused, "each line is paused");
 				expect(w,
 					p->has_ended || s.awaited_token != 0 ||
@@ -217,7 +257,7 @@ static void visit(struct search *s, const struct position *p) /* NOLINT(misc-no-
 {
 	bool is_quiet = true;
 
-	check_always(p);
+	check_always(s, p);
 	for (int i = 0; i < 2 * EVENTS; i++) {
 		struct position next = *p;
 
@@ -314,9 +354,296 @@ static void no_order_removes_a_job_that_has_returned(void **state)
 	world_fini(&p.world);
 }
 
+/* --- images ---------------------------------------------------------------------------- */
+
+#define DEPLOYS 3
+#define STOP ((int)ARRAY_SIZE(images))
+
+/* The cluster has run the first two. The last adds a line, and gives another one more times. */
+static const struct image {
+	const char *crontab, *jobs;
+} images[] = {
+	{SHOP A Y, "a"},
+	{SHOP A Y B X(1), "ab"},
+	{SHOP A "@every 1h y\n" C X(2), "ac"},
+};
+
+struct fleet {
+	struct world world;
+	int current;    /* the image whose version that is */
+	unsigned known; /* a bit for each image that has been current */
+	int n_machines; /* that have ever run */
+	int images[MACHINES];
+};
+
+/* The jobs that only the first image has, as in a notification. */
+static struct cron_name_list jobs_beyond(int image, int other)
+{
+	struct cron_name_list list = {"none"};
+
+	for (const char *job = images[image].jobs; *job != '\0'; job++) {
+		if (strchr(images[other].jobs, *job) == NULL) {
+			cron_list_name(&list, FORMAT(8, "shop/%c", *job));
+		}
+	}
+	return list;
+}
+
+/* Returns how many jobs notify of another version. */
+static int deliver_notices(struct world *w)
+{
+	int count = 0;
+
+	for (int name = 'a'; name <= 'c'; name++) {
+		const char *job = FORMAT(8, "shop/%c", name);
+		struct cron_state s = world_record(w, job);
+
+		expect(w, s.missed == 0, "no line has a time from before its deploy");
+		if (s.notices != 0) {
+			count += s.notices == CRON_NOTICE_REVERTED;
+			s.notices = 0;
+			world_save(w, job, &s);
+		}
+	}
+	return count;
+}
+
+static void settle_fleet(struct fleet *f)
+{
+	CLEANUP(json_freep) cJSON *version = NULL;
+	struct world *w = &f->world;
+	const int before = f->current;
+	bool has_returned;
+
+	world_settle(w);
+	for (int m = 0; m < MACHINES; m++) {
+		if (w->machines[m].tab != NULL && world_job(w, m, 0) != NULL) {
+			f->current = f->images[m];
+		}
+	}
+	has_returned = f->current != before && (f->known & 1u << f->current) != 0;
+	f->known |= 1u << f->current;
+	expect(w, deliver_notices(w) == has_returned,
+		"each version that returns is notified once, and nothing else");
+	version = cJSON_Parse(ctl_text(w->values, "shop/" CRON_CURRENT));
+	expect(w,
+		!has_returned || strstr(ctl_text(version, "rollback"),
+					 FORMAT(2048, "stop: %s.\nJobs that start: %s",
+						 jobs_beyond(before, f->current).text,
+						 jobs_beyond(f->current, before).text)) != NULL,
+		"the notification names the jobs that stop and start");
+}
+
+/* `image` may be STOP. */
+static void deploy(struct fleet *f, int machine, int image)
+{
+	if (image == STOP) {
+		world_stop(&f->world, machine);
+	} else {
+		world_boot(&f->world, machine, images[image].crontab, START - DAY);
+		f->images[machine] = image;
+	}
+	f->n_machines = MAX(f->n_machines, machine + 1);
+	settle_fleet(f);
+	f->world.now += CRON_RESTART_S;
+	settle_fleet(f);
+}
+
+static void visit_fleet(const struct fleet *f, int deploys) /* NOLINT(misc-no-recursion) */
+{
+	for (int m = 0; m < MIN(f->n_machines + 1, MACHINES) && deploys > 0; m++) {
+		for (int image = 0; image < STOP + (f->world.machines[m].tab != NULL); image++) {
+			struct fleet next = *f;
+
+			next.world = world_copy(&f->world);
+			deploy(&next, m, image);
+			visit_fleet(&next, deploys - 1);
+			world_fini(&next.world);
+		}
+	}
+}
+
+/* Checks L24. */
+static void no_order_of_images_is_silent_about_a_return_or_reports_a_past_time(void **state)
+{
+	struct fleet f = {world_new()};
+
+	deploy(&f, 0, 0);
+	deploy(&f, 0, 1);
+	visit_fleet(&f, DEPLOYS);
+	world_fini(&f.world);
+}
+
+/* --- zone data ------------------------------------------------------------------------- */
+
+#define DAYS 2
+#define MOMENTS 4 /* of a day */
+
+/* Noon is at 12:00 in UTC by the old data. */
+struct update {
+	struct search search;
+	int64_t offset_s; /* by the new data */
+	char old[32], new[32];
+};
+
+struct calendar {
+	struct position position;
+	int moment, runs;
+	bool is_updated; /* since before the first moment of this day, on both machines */
+};
+
+/* Make a TZDIR with the zone City, whose offset never changes. See tzfile(5). */
+static void write_zone(char dir[32], int64_t offset_s)
+{
+	const uint32_t counts[6] = {[4] = htobe32(1), [5] = htobe32(4)};
+	const uint32_t offset = htobe32((uint32_t)offset_s);
+	const char magic[20] = "TZif", type[] = "\0\0CTY";
+	FILE *file;
+
+	(void)snprintf(dir, 32, "/tmp/cron_zones.XXXXXX");
+	assert_non_null(mkdtemp(dir));
+	file = fopen(FORMAT(64, "%s/City", dir), "we");
+	assert_non_null(file);
+	assert_int_equal(fwrite(magic, sizeof magic, 1, file) +
+				 fwrite(counts, sizeof counts, 1, file) +
+				 fwrite(&offset, sizeof offset, 1, file) +
+				 fwrite(type, sizeof type, 1, file),
+		4);
+	assert_int_equal(fclose(file), 0);
+}
+
+static int write_zones(void **state)
+{
+	struct update *u = *state;
+
+	write_zone(u->old, 0);
+	write_zone(u->new, u->offset_s);
+	return 0;
+}
+
+static int remove_zones(void **state)
+{
+	struct update *u = *state;
+
+	TABLE_FREE(u->search.seen);
+	return unlink(FORMAT(64, "%s/City", u->old)) | rmdir(u->old) |
+	       unlink(FORMAT(64, "%s/City", u->new)) | rmdir(u->new) | unsetenv("TZDIR");
+}
+
+static int64_t time_of(int moment)
+{
+	static const int64_t times[MOMENTS] = {11 * HOUR, 23 * HOUR / 2, 12 * HOUR, 13 * HOUR};
+
+	return START - 1 + moment / MOMENTS * DAY + times[moment % MOMENTS];
+}
+
+static void take_turn(const struct update *u, struct calendar *c, int machine)
+{
+	struct world *w = &c->position.world;
+
+	if (world_turn(w, machine)) {
+		expect(w, ++c->runs == 1, "the job runs only once a day");
+		expect(w, !c->is_updated || (w->now + u->offset_s) % DAY == 12 * HOUR,
+			"the job runs by the new rule");
+	}
+	expect(w, world_record(w, "shop/a").missed == 0, "no time is missed");
+}
+
+static void pass_moment(const struct update *u, struct calendar *c)
+{
+	struct world *w = &c->position.world;
+
+	world_settle(w);
+	take_turn(u, c, 0);
+	world_settle(w); /* after a run, each machine compares the record with its line */
+	if (++c->moment % MOMENTS == 0) {
+		expect(w, c->runs == 1, "the job runs each day");
+		c->runs = 0;
+		c->is_updated = w->machines[0].zones == u->new && w->machines[1].zones == u->new;
+		expect(w, !c->is_updated || world_record(w, "shop/a").differs[0] == '\0',
+			"the machines agree");
+	}
+	w->now = time_of(c->moment);
+}
+
+enum zone_event {
+	ZONE_STEP,
+	ZONE_TURN,
+	ZONE_UPDATE, /* the service begins a first round then */
+	ZONE_RESTART,
+	ZONE_EVENTS
+};
+
+static void happen_in_zone(
+	const struct update *u, struct calendar *c, enum zone_event event, int machine)
+{
+	struct position *p = &c->position;
+	struct machine *m = &p->world.machines[machine];
+
+	if (event == ZONE_STEP) {
+		(void)world_step(&p->world, machine);
+	} else if (event == ZONE_TURN) {
+		take_turn(u, c, machine);
+	} else if (event == ZONE_UPDATE && m->zones == u->old) {
+		m->zones = u->new;
+		world_crash(&p->world, machine);
+	} else if (event == ZONE_RESTART && !p->has_crashed) {
+		p->has_crashed = true;
+		world_crash(&p->world, machine);
+	}
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion) */
+static void visit_calendar(struct update *u, const struct calendar *c)
+{
+	for (int i = 0; i <= 2 * ZONE_EVENTS && c->moment < DAYS * MOMENTS; i++) {
+		struct calendar next = *c;
+		const struct machine *m = next.position.world.machines;
+
+		next.position.world = world_copy(&c->position.world);
+		if (i < 2 * ZONE_EVENTS) {
+			happen_in_zone(u, &next, i / 2, i % 2);
+		} else if (m[0].writes->child == NULL && m[1].writes->child == NULL) {
+			pass_moment(u, &next);
+		}
+		/* This number tells states with the same values apart. */
+		next.position.edits = 16 * next.moment + 8 * next.runs + 4 * next.is_updated +
+				      2 * (m[0].zones == u->new) + (m[1].zones == u->new);
+		if (is_new(&u->search, &next.position)) {
+			visit_calendar(u, &next);
+		}
+		world_fini(&next.position.world);
+	}
+}
+
+/* Checks L11, L27. */
+static void no_order_of_a_zone_update_doubles_or_drops_a_run(void **state)
+{
+	struct update *u = *state;
+	struct calendar c = {{world_new()}};
+	struct world *w = &c.position.world;
+
+	for (int m = 0; m < 2; m++) {
+		w->machines[m].zones = u->old;
+		world_load(w, m, SHOP "CRON_TZ=City\n" A "0 12 * * * x\n");
+	}
+	world_settle(w);
+	w->now = time_of(0);
+	visit_calendar(u, &c);
+	print_message("  %u states\n", HASH_COUNT(u->search.seen));
+	world_fini(w);
+}
+
+#define ZONE_TEST(update)                                                                          \
+	cmocka_unit_test_prestate_setup_teardown(no_order_of_a_zone_update_doubles_or_drops_a_run, \
+		write_zones, remove_zones, update)
+
 int main(void)
 {
-	const struct CMUnitTest tests[] = {
+	static struct update later = {.offset_s = -HOUR}, earlier = {.offset_s = HOUR};
+	const struct CMUnitTest tests[] = {ZONE_TEST(&later), ZONE_TEST(&earlier),
+		cmocka_unit_test(
+			no_order_of_images_is_silent_about_a_return_or_reports_a_past_time),
 		cmocka_unit_test(no_order_removes_a_job_that_has_returned),
 		cmocka_unit_test(no_order_doubles_a_job_or_loses_its_pause_its_run_or_its_log)};
 
