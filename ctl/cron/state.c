@@ -275,7 +275,7 @@ void cron_retire(struct cron_state *s, int64_t now)
 	set_next(s, 0);
 }
 
-static bool is_paused_by_user(const struct cron_state *s)
+bool cron_is_paused_by_user(const struct cron_state *s)
 {
 	return s->moved ? s->was_paused : s->paused;
 }
@@ -285,21 +285,19 @@ void cron_follow_job(struct cron_state *s, const struct cron_state *other)
 	if (!cron_is_active(s) && !cron_is_active(other)) {
 		s->from = MAX(s->from, other->from);
 	}
-	if (is_paused_by_user(other) && !s->paused) {
+	if (cron_is_paused_by_user(other) && !s->paused) {
 		s->held = s->paused = true;
 		s->notices |= CRON_NOTICE_HELD;
 	}
 }
 
-bool cron_take_pause(struct cron_state *s, const struct cron_state *other, int64_t now)
+void cron_hold(struct cron_state *s, int64_t now)
 {
-	if (!is_paused_by_user(other) || s->paused) {
-		return false;
+	if (!s->paused) {
+		cron_pause(s, true, now);
+		s->held = true;
+		s->notices |= CRON_NOTICE_HELD;
 	}
-	cron_pause(s, true, now);
-	s->held = true;
-	s->notices |= CRON_NOTICE_HELD;
-	return true;
 }
 
 void cron_await(struct cron_state *s, const char *job, uint64_t token)
@@ -358,7 +356,7 @@ void cron_reopen(struct cron_state *s, int64_t now)
 void cron_take_decision(struct cron_state *s, const struct cron_state *other)
 {
 	if (other->decided > s->decided && !s->held) {
-		cron_pause(s, is_paused_by_user(other), other->decided);
+		cron_pause(s, cron_is_paused_by_user(other), other->decided);
 	}
 }
 
@@ -368,7 +366,7 @@ void cron_inherit(
 	const struct cron_state own = *s;
 
 	*s = *closed;
-	s->paused = is_paused_by_user(closed);
+	s->paused = cron_is_paused_by_user(closed);
 	s->moved = s->was_paused = false;
 	s->left_by = 0;
 	s->moves++;

@@ -120,6 +120,8 @@ bool cron_is_active(const struct cron_state *s);
 bool cron_has_left(const struct cron_state *s, uint32_t path);
 /* Has 0.6.0 written the record during a rename? Then the job's state is in `predecessor`. */
 bool cron_lacks_state(const struct cron_state *s);
+/* Is the job paused, and not only closed by a rename? */
+bool cron_is_paused_by_user(const struct cron_state *s);
 
 /* Unless noted, a result says whether the state has changed. */
 
@@ -139,8 +141,8 @@ void cron_retire(struct cron_state *s, int64_t now);
 void cron_miss_earlier(struct cron_state *s, int64_t after);
 /* A new job may be the edit of `other`: it has none of its times, and begins paused if that is. */
 void cron_follow_job(struct cron_state *s, const struct cron_state *other);
-/* The job has the command of `other` now, and is held if that is paused. */
-bool cron_take_pause(struct cron_state *s, const struct cron_state *other, int64_t now);
+/* The job has the command of a paused job now. */
+void cron_hold(struct cron_state *s, int64_t now);
 void cron_await(struct cron_state *s, const char *job, uint64_t token);
 /* The awaited run has ended. `other` is the record of its job. */
 void cron_end_wait(struct cron_state *s, const char *name, const struct cron_settings *is,

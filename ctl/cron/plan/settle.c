@@ -315,19 +315,34 @@ static bool follow_similar(
 	return follows;
 }
 
-static void open_job(struct planner *p, size_t i, bool is_new)
+/* From when on has a new line its times? */
+static int64_t start_of(const struct cron_version *v)
 {
-	const struct cron_line *line = &p->version.jobs.at[i];
-	struct cron_state s = *planner_record(p, line->name);
-	const struct cron_state *twin = NULL;
-	const int64_t since = p->version.since, from = since != 0 ? since : p->version.at;
-	bool follows;
+	return v->since != 0 ? v->since : v->at;
+}
 
-	if (cron_may_reopen(p, line->name)) {
+/* The record of a job of the version, which may have been closed by an earlier rename. */
+static struct cron_state opened_record(const struct planner *p, const char *job)
+{
+	struct cron_state s = *planner_record(p, job);
+	const int64_t from = start_of(&p->version);
+
+	if (cron_may_reopen(p, job)) {
 		cron_reopen(&s, from != 0 ? from : p->view->now);
 		/* With the text of before the rename, a late write could close the record again. */
 		s.moves += p->is_named;
 	}
+	return s;
+}
+
+static void open_job(struct planner *p, size_t i, bool is_new)
+{
+	const struct cron_line *line = &p->version.jobs.at[i];
+	const char *origin = ctl_text(part(p, "origins"), line->name);
+	struct cron_state s = opened_record(p, line->name);
+	const struct cron_state *twin = NULL;
+	bool follows;
+
 	/* A machine of 0.6.0 makes the record without waiting for this stage. */
 	if (s.moved || (cron_is_active(&s) && (!p->is_named || s.last.result != CRON_NO_RUN))) {
 		return;
@@ -339,11 +354,15 @@ static void open_job(struct planner *p, size_t i, bool is_new)
 	if (twin != NULL) {
 		cron_follow_job(&s, twin);
 	}
+	if (origin[0] != '\0') {
+		await_job(p, origin, &s, true);
+	}
 	await_similar(p, line, &s, true);
 	/* A report alone is no reason to hold up the other jobs. */
 	if (follows || twin != NULL || s.awaited_token != 0 ||
-		(since != 0 && planner_value(p, line->name, "")->outcome != CRON_BLOCKED)) {
-		s.from = MAX(s.from, from);
+		(p->version.since != 0 &&
+			planner_value(p, line->name, "")->outcome != CRON_BLOCKED)) {
+		s.from = MAX(s.from, start_of(&p->version));
 		planner_write_record(p, line->name, &s, "");
 	}
 }
@@ -359,24 +378,39 @@ static void open_added(struct planner *p)
 	}
 }
 
-/* A pause holds up a command also under another job's name. A new job waits for its run too. */
-static void follow_origins(struct planner *p)
+/* This precedes the holds, so that a pause passes no further than its command. */
+static void drop_unpaused_origins(struct planner *p)
+{
+	CLEANUP(json_freep) cJSON *version = NULL;
+
+	CRON_EACH (origin, part(p, "origins")) {
+		const char *job = ctl_text(part(p, "origins"), origin->string);
+
+		if (!cron_is_paused_by_user(planner_gone_record(p, job))) {
+			version =
+				version != NULL ? version : cJSON_Duplicate(p->version.json, true);
+			cJSON_DeleteItemFromObjectCaseSensitive(
+				cron_item(version, "origins"), origin->string);
+		}
+	}
+	if (version != NULL) {
+		planner_write_version(p, TAKE(version));
+	}
+}
+
+/* A pause holds up a command also under another job's name. */
+static void hold_by_origins(struct planner *p)
 {
 	for (size_t i = 0; i < p->version.jobs.n; i++) {
 		const char *job = p->version.jobs.at[i].name;
-		const char *origin = ctl_text(part(p, "origins"), job);
 		struct cron_state s;
-		bool is_held;
 
-		if (origin[0] == '\0' || planner_record(p, job)->moved) {
+		if (cron_item(part(p, "origins"), job) == NULL) {
 			continue;
 		}
-		s = *planner_record(p, job);
-		is_held = cron_take_pause(&s, planner_gone_record(p, origin), p->view->now);
-		if (!cron_is_active(&s) && s.awaited_token == 0) {
-			await_job(p, origin, &s, true);
-		}
-		if (is_held || s.awaited_token != 0) {
+		s = opened_record(p, job);
+		if (!s.moved) {
+			cron_hold(&s, p->view->now);
 			s.from = s.from != 0 ? s.from : p->version.at;
 			planner_write_record(p, job, &s, "");
 		}
@@ -453,7 +487,8 @@ static void end_waits(struct planner *p)
 void cron_settle(struct planner *p)
 {
 	static void (*const stages[])(struct planner * p) = {move_renamed, adopt_strays,
-		retire_gone, open_added, follow_origins, note_revert, finish};
+		retire_gone, open_added, drop_unpaused_origins, hold_by_origins, note_revert,
+		finish};
 
 	if (p->version.json == NULL) {
 		return;

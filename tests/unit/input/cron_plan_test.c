@@ -227,6 +227,24 @@ static void a_new_job_waits_for_the_run_of_its_command(void **state)
 	assert_int_equal(record(0).awaited_token, 0);
 }
 
+#define C "# name: c\n"
+
+static void a_pause_passes_no_further_than_its_command(void **state)
+{
+	deploy_used(A X(0) B Y);
+	deploy(0, B X(0) C Y);
+	assert_true(record(0).held);
+	assert_false(record(1).paused);
+}
+
+static void a_pause_follows_its_command_back_to_a_closed_name(void **state)
+{
+	deploy(0, A X(0));
+	deploy_used(B X(0));
+	deploy(0, A X(0) B Y);
+	assert_true(record(0).held);
+}
+
 static void a_job_and_its_crontab_can_get_their_names_at_once(void **state)
 {
 	deploy_used("V=1\n" X(0));
@@ -601,6 +619,8 @@ int main(void)
 		BOTH(a_start_from_an_image_reports_no_past_time),
 		BOTH(a_pause_follows_its_command_to_another_job),
 		BOTH(a_new_job_waits_for_the_run_of_its_command),
+		BOTH(a_pause_passes_no_further_than_its_command),
+		BOTH(a_pause_follows_its_command_back_to_a_closed_name),
 		UNNAMED(a_job_and_its_crontab_can_get_their_names_at_once),
 		NAMED(a_return_to_an_earlier_version_is_notified),
 		NAMED(a_canary_is_notified_when_it_leaves_and_when_it_returns),
