@@ -315,10 +315,19 @@ static void limit_retry(struct cron_state *s, const char *name, const char *form
 	}
 }
 
+/* A run stays in the record in which it has begun, whichever job has that record now. It ends
+ * there, and other jobs may await it. */
+static void keep_run(struct cron_state *s, const struct cron_run *run)
+{
+	if (run->result == CRON_RUNNING) {
+		s->last = *run;
+	}
+}
+
 void cron_end_wait(struct cron_state *s, const char *name, const struct cron_settings *is,
 	const struct cron_state *other)
 {
-	const struct cron_run *run = &other->last;
+	const struct cron_run *run = &other->last, own = s->last;
 
 	if (s->predecessor[0] != '\0' && other->moved && run->token == s->awaited_token) {
 		s->last = *run;
@@ -329,6 +338,7 @@ void cron_end_wait(struct cron_state *s, const char *name, const struct cron_set
 			limit_retry(s, name, s->predecessor);
 		}
 	}
+	keep_run(s, &own);
 	cron_await(s, "", 0);
 }
 
@@ -372,12 +382,16 @@ void cron_inherit(
 	s->moves++;
 	limit_retry(s, name, former);
 	if (closed->last.result == CRON_RUNNING) {
+		s->last = (struct cron_run){0};
+	}
+	/* If the job still awaits its run under an earlier name, this run is another job's. */
+	if (closed->last.result == CRON_RUNNING && closed->predecessor[0] == '\0') {
 		cron_await(s, former, closed->last.token);
 		memcpy(s->predecessor, s->awaited, sizeof s->predecessor);
-		s->last = (struct cron_run){0};
 	} else if (strcmp(s->awaited, name) == 0) {
 		cron_end_wait(s, name, &(struct cron_settings){0}, &own);
 	}
+	keep_run(s, &own.last);
 	if (own.moved) {
 		return;
 	}

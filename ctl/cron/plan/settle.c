@@ -484,9 +484,11 @@ static void end_waits(struct planner *p)
 	}
 }
 
+/* The waits come first: a job takes the result of its run from a closed record, before another job
+ * gets that record. */
 void cron_settle(struct planner *p)
 {
-	static void (*const stages[])(struct planner * p) = {move_renamed, adopt_strays,
+	static void (*const stages[])(struct planner * p) = {end_waits, move_renamed, adopt_strays,
 		retire_gone, open_added, drop_unpaused_origins, hold_by_origins, note_revert,
 		finish};
 
@@ -495,9 +497,6 @@ void cron_settle(struct planner *p)
 	}
 	for (size_t i = 0; i < ARRAY_SIZE(stages) && !planner_has_step(p) && !p->is_blocked; i++) {
 		stages[i](p);
-	}
-	if (!planner_has_step(p)) {
-		end_waits(p);
 	}
 }
 

@@ -53,6 +53,27 @@ a_job_is_renamed_twice_during_a_run_that_is_lost() {
 	wait_until 10 results_are third "lost done"
 }
 
+# Checks L11.
+a_renamed_job_waits_for_its_run_when_another_gets_its_old_name() {
+	local slow="$NEVER echo began >>runs; $UNTIL_GO; echo ended >>runs; false"
+	begin
+	write crontab CRONTAB_NAME=shop "$NOTIFY" '# name: a' "$slow" '# name: c' "$NEVER true"
+	serve 1
+	start shop/a
+	wait_until 10 test -e began
+	write crontab CRONTAB_NAME=shop "$NOTIFY" '# name: b' "$slow" '# name: c' "$NEVER true"
+	wait_until 10 job_is shop/b true
+	write crontab CRONTAB_NAME=shop "$NOTIFY" '# name: b' "$slow" '# name: a' "$NEVER true"
+	wait_until 10 job_is shop/a '.command == "true"'
+	start shop/b
+	job_is shop/a '.last.result == "running"'
+	touch go
+	wait_until 20 grep -x 'shop/b failed' told
+	wait_until 20 grep -x 'shop/a failed' told
+	lines_are runs "began ended began ended"
+	stop 1
+}
+
 a_paused_command_stays_paused_when_two_lines_swap_their_names() {
 	begin
 	write crontab CRONTAB_NAME=shop "$NOTIFY" '# name: a' "$NEVER touch purged" '# name: b' "$NEVER true"
@@ -265,7 +286,7 @@ times_that_a_later_run_makes_up_for_are_skipped() {
 )
 cluster_up 3 --http-token "$work/tokens"
 run_cases new_lines_wait_for_the_run_of_a_similar_one a_job_is_renamed_twice_during_a_run_that_is_lost \
-	a_paused_command_stays_paused_when_two_lines_swap_their_names \
+	a_renamed_job_waits_for_its_run_when_another_gets_its_old_name a_paused_command_stays_paused_when_two_lines_swap_their_names \
 	a_failure_is_told_by_a_machine_that_is_outdated_meanwhile a_job_returns_with_its_line the_others_go_on_when_a_canary_leaves \
 	the_others_go_on_while_a_canary_finishes_its_run a_stopped_run_without_a_line_is_told a_lost_run_without_a_line_is_told \
 	a_machine_that_undoes_a_deploy_is_told a_notification_that_fails_waits_for_a_minute_on_all_machines \

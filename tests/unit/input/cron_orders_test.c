@@ -8,7 +8,7 @@
  * Further searches have a job that expires, machines that start from images, and an update of the
  * zone data.
  *
- *   CRON_STORIES  how many of the stories are tried at most (default 6)
+ *   CRON_STORIES  how many of the stories are tried at most (default 7)
  */
 #include "tests/unit/input/cron_world.h"
 
@@ -34,7 +34,7 @@ struct story {
 	bool ends_early; /* the run may end at any moment, and not only after the edits */
 };
 
-#define SHORT_STORIES 6
+#define SHORT_STORIES 7
 
 static const struct story stories[] = {
 	{"commands without any name", true, {X(0), X(1), X(2), X(0)}},
@@ -45,6 +45,8 @@ static const struct story stories[] = {
 		{SHOP A X(0), SHOP B X(0) A Y, SHOP B X(0) A Y, SHOP B X(0) A Y}},
 	{"two lines swap their names", false,
 		{SHOP A X(0) B Y, SHOP B X(0) A Y, SHOP B X(0) A Y, SHOP A X(0) B Y}},
+	{"a command returns to its closed name", false,
+		{SHOP A X(0), SHOP B X(0), SHOP C X(0) B Y, SHOP A X(0) B Y}},
 	{"names move on", false, {SHOP A X(0) B Y, SHOP B X(0), SHOP C X(0) B Y, SHOP B X(0) C Y}},
 	{"names move without a crontab's name", false,
 		{A X(0), B X(0) A Y, B X(0) A Y, C X(0) B Y}},
@@ -54,6 +56,8 @@ static const struct story stories[] = {
 	{"releases of several lines", false, {SHOP X(0), SHOP X(1), SHOP X(2) X(3), SHOP X(4)}},
 	{"three renames", true, {SHOP X(0), SHOP A X(0), SHOP B X(0), SHOP A X(0)}},
 	{"names and commands", false, {SHOP X(0), SHOP A X(1), SHOP B X(1), SHOP A X(2)}},
+	{"another job gets a closed name", false,
+		{SHOP A X(0) C Y, SHOP B X(0) C Y, SHOP B X(0) A Y, SHOP B X(0) A Y}, true},
 	{"the run ends between renames", true, {X(0), X(1), X(2), X(0)}, true},
 };
 
@@ -130,7 +134,12 @@ static void expect(const struct world *w, bool holds, const char *what)
 /* Only these stories have a second program, whose jobs may run. */
 static bool moves_names(const struct story *story)
 {
-	return strstr(story->crontabs[0], Y) != NULL || strstr(story->crontabs[1], Y) != NULL;
+	bool moves = false;
+
+	for (int i = 0; i <= EDITS; i++) {
+		moves |= strstr(story->crontabs[i], Y) != NULL;
+	}
+	return moves;
 }
 
 /* No turn begins before a first round has ended. But in a named crontab, a machine may have had its
@@ -159,7 +168,8 @@ static void check_always(const struct search *search, const struct position *p)
 			const struct cron_state s = world_record(w, value->string);
 
 			with_state += !s.moved && s.succeeded != 0;
-			if (cron_is_active(&s) && !moves_names(search->story)) {
+			if (cron_is_active(&s) &&
+				(!moves_names(search->story) || s.succeeded != 0)) {
 				expect(w, s.paused, "each line is paused");
 				expect(w,
 					p->has_ended || s.awaited_token != 0 ||
@@ -169,6 +179,8 @@ static void check_always(const struct search *search, const struct position *p)
 		}
 	}
 	expect(w, with_state <= 1, "one record has the times of the job");
+	expect(w, p->has_ended || world_record(w, search->first_job).last.result == CRON_RUNNING,
+		"the run stays in its record");
 }
 
 /* The deploy is completed, and the run fails. */
@@ -178,6 +190,7 @@ static void check_end(struct search *s, const struct position *p)
 	char log[2 * CRON_KEY_BYTES];
 	struct cron_state job;
 	size_t active = 0;
+	bool has_failure = false;
 
 	s->ends++;
 	if (!p->has_ended) {
@@ -192,7 +205,9 @@ static void check_end(struct search *s, const struct position *p)
 	CRON_EACH (value, w.values) {
 		job = world_record(&w, value->string);
 		active += cron_is_active(&job);
+		has_failure |= !job.moved && job.failure_to_notify != 0;
 	}
+	expect(&w, has_failure, "a job notifies of the failure");
 	expect(&w, active == w.machines[0].tab->n_jobs, "each line is one job");
 	job = world_record(&w, world_job(&w, 0, 0));
 	expect(&w, cron_is_active(&job) && job.paused && job.awaited_token == 0,

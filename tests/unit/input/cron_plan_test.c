@@ -245,6 +245,65 @@ static void a_pause_follows_its_command_back_to_a_closed_name(void **state)
 	assert_true(record(0).held);
 }
 
+/* Both jobs run. Then a becomes b, and c becomes a. */
+static void rename_onto_a_run(char ret_jobs[2][CRON_KEY_BYTES])
+{
+	deploy(0, A X(0) C Y);
+	for (size_t line = 0; line < 2; line++) {
+		(void)snprintf(ret_jobs[line], CRON_KEY_BYTES, "%s", job(line));
+		world_begin_run(&w, job(line));
+	}
+	deploy(0, B X(0) C Y);
+	deploy(0, B X(0) A Y);
+}
+
+/* Checks L11. */
+static void a_run_outlasts_the_rename_of_another_job_to_its_name(void **state)
+{
+	char jobs[2][CRON_KEY_BYTES];
+
+	rename_onto_a_run(jobs);
+	assert_string_equal(record(0).awaited, jobs[0]);
+	assert_string_equal(record(1).awaited, jobs[1]);
+	world_end_run(&w, jobs[1], CRON_FAILED);
+	pass(1);
+	assert_int_not_equal(record(1).failure_to_notify, 0);
+	assert_string_equal(record(0).awaited, jobs[0]);
+	world_end_run(&w, jobs[0], CRON_DONE);
+	pass(1);
+	assert_int_equal(record(0).awaited_token | record(1).awaited_token, 0);
+}
+
+static void a_job_leaves_the_run_of_another_behind_when_it_is_renamed(void **state)
+{
+	char jobs[2][CRON_KEY_BYTES];
+
+	rename_onto_a_run(jobs);
+	deploy(0, B X(0) "# name: d\n" Y);
+	assert_string_equal(record(0).awaited, jobs[0]);
+	assert_string_equal(record(1).awaited, jobs[1]);
+	world_end_run(&w, jobs[0], CRON_FAILED);
+	world_end_run(&w, jobs[1], CRON_DONE);
+	pass(1);
+	assert_int_equal(record(0).last.result, CRON_FAILED);
+	assert_int_equal(record(1).last.result, CRON_DONE);
+}
+
+/* Checks L11. */
+static void a_failure_is_taken_before_another_job_gets_its_record(void **state)
+{
+	deploy(0, A X(0) C Y);
+	world_begin_run(&w, "shop/a");
+	deploy(0, B X(0) C Y);
+	load(0, B X(0) A Y);
+	while (job(0) == NULL) {
+		assert_true(world_step(&w, 0));
+	}
+	world_end_run(&w, "shop/a", CRON_FAILED);
+	world_settle(&w);
+	assert_int_not_equal(record(0).failure_to_notify, 0);
+}
+
 static void a_job_and_its_crontab_can_get_their_names_at_once(void **state)
 {
 	deploy_used("V=1\n" X(0));
@@ -621,6 +680,9 @@ int main(void)
 		BOTH(a_new_job_waits_for_the_run_of_its_command),
 		BOTH(a_pause_passes_no_further_than_its_command),
 		BOTH(a_pause_follows_its_command_back_to_a_closed_name),
+		BOTH(a_run_outlasts_the_rename_of_another_job_to_its_name),
+		BOTH(a_job_leaves_the_run_of_another_behind_when_it_is_renamed),
+		NAMED(a_failure_is_taken_before_another_job_gets_its_record),
 		UNNAMED(a_job_and_its_crontab_can_get_their_names_at_once),
 		NAMED(a_return_to_an_earlier_version_is_notified),
 		NAMED(a_canary_is_notified_when_it_leaves_and_when_it_returns),
