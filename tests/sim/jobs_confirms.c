@@ -17,7 +17,7 @@ static void on_confirmed(void *arg, enum status st)
 		return;
 	}
 	job->is_confirmed = true;
-	if (job->attempt != job->confirmed_attempt ||
+	if (job->attempt > job->confirmed_attempt || /* an earlier one may come late: J17 */
 		(!n->options.client && q != NULL && queue_message(q, job->confirmed_place, &m))) {
 		sim_fail(s, "confirmed", "the ack of job %td is confirmed, and has not ended it",
 			job - s->jobs->jobs);
