@@ -48,7 +48,7 @@ own_machine_up() { # NUMBER
 }
 
 runs() { # MACHINE PACKAGE
-	[ "$(on "$1" cat /mnt/coord/status/version | jq -r .version)" = "$(dpkg-deb -f "$2" Version | sed 's/+debian[0-9]*$//')" ]
+	[ "$(on "$1" cat /mnt/coord/status/version | jq -r .version)" = "$(dpkg-deb -f "$2" Version | sed 's/+debian[0-9]*//')" ]
 }
 
 the_old_package_makes_a_cluster() {

@@ -30,7 +30,7 @@ it_is_built_from_the_sources() {
 	}
 	expect_equal "$(tail -n 1 "$work/build.log")" "build-package/$(ls "$work/source/build-package")" "the only package"
 	mv "$work"/source/build-package/*.deb "$work/"
-	dpkg-deb -f "$work"/coordfs_*.deb Version | grep -x -F "$("$work/source/etc/version.sh")+debian$(cut -d . -f 1 /etc/debian_version)"
+	dpkg-deb -f "$work"/coordfs_*.deb Version | grep -x -F "$("$work/source/etc/version.sh" | sed "s/\(+dev\)\?\$/+debian$(cut -d . -f 1 /etc/debian_version)&/")"
 }
 
 lintian_finds_no_error() {
