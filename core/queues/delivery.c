@@ -151,6 +151,9 @@ static void enter(struct node *n, struct delivery *d)
 	if (d->state == DELIVERY_WAITS) {
 		count_wait(n, d, 1);
 	}
+	if (d->state == DELIVERY_BACK) {
+		heap_set(&d->of->first_back, &d->back, d->id);
+	}
 	machine_count(n, d, 1);
 	d->of->n_no_wait += d->state == DELIVERY_WAITS && d->no_wait;
 	d->of->n_only_new += d->state == DELIVERY_WAITS && d->only_new;
@@ -174,6 +177,7 @@ static void leave(struct node *n, struct delivery *d)
 	if (d->state == DELIVERY_WAITS) {
 		count_wait(n, d, -1);
 	}
+	heap_remove(&d->of->first_back, &d->back);
 	machine_count(n, d, -1);
 	rate_end_offer(n, d);
 	d->of->n_no_wait -= d->state == DELIVERY_WAITS && d->no_wait;
@@ -223,7 +227,6 @@ void delivery_forget(struct node *n, struct delivery *d)
 void delivery_put_back(struct node *n, struct delivery *d)
 {
 	struct owned_queue *o = d->of;
-	struct delivery *after;
 
 	delivery_trace(n, d, "queue.back");
 	if (d->id >= o->next_id) {
@@ -232,12 +235,6 @@ void delivery_put_back(struct node *n, struct delivery *d)
 	}
 	owned_mark_dirty(n, o);
 	delivery_move(n, d, DELIVERY_BACK);
-	DL_DELETE(o->back, d);
-	after = o->back != NULL ? o->back->prev : NULL; /* the last */
-	while (after != NULL && after->id > d->id) {
-		after = after == o->back ? NULL : after->prev;
-	}
-	DL_APPEND_ELEM(o->back, after, d); /* NULL: in front of all */
 }
 
 /* --- waiting consumers, in order ----------------------------------------------------------- */

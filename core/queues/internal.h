@@ -252,6 +252,7 @@ struct delivery {
 	uint64_t listed; /* serial of the consumer's last list with this delivery */
 	struct core_worker worker;              /* WAITS, FLIES; no name: unknown */
 	struct queue_machine *machine;          /* borrowed: WAITS, FLIES */
+	struct heap_node back;                  /* BACK: in of->first_back */
 	struct delivery *prev, *next;           /* the list of its state in owned_queue */
 	struct delivery *node_prev, *node_next; /* node_deliveries->list */
 	/* FLIES, with a rate, until its job starts: owned_rate.last_ns before and after it. */
@@ -296,9 +297,10 @@ struct owned_queue {
 	struct delivery *waits;   /* utlist, longest wait first; owned */
 	struct delivery *flights; /* utlist, in order of since_ms; owned */
 	struct delivery *resting; /* utlist: ENDED; owned */
-	struct delivery *back;    /* utlist, by id: BACK; owned */
-	struct delivery *reserved; /* utlist, oldest first: RESERVED; owned */
-	struct delivery *tombs;    /* utlist: OVER; owned */
+	struct delivery *back;    /* utlist: BACK; owned */
+	struct heap_node *first_back; /* the same, by id */
+	struct delivery *reserved;    /* utlist, oldest first: RESERVED; owned */
+	struct delivery *tombs;       /* utlist: OVER; owned */
 	size_t n_waits;
 	size_t n_no_wait;  /* of n_waits: consumers that do not wait for a push */
 	size_t n_only_new; /* of n_no_wait */

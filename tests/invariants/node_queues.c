@@ -75,7 +75,7 @@ static void check_rest(const struct node *n, const struct owned_queue *o, struct
 		ASSERT(d->state == DELIVERY_BACK);
 		ASSERT(delivery_by_id(n, d->id) == d);
 		ASSERT(d->id < o->next_id);
-		ASSERT(d->next == NULL || d->id < d->next->id);
+		ASSERT(d->back.key == d->id && o->first_back->key <= d->id);
 		t->ids++;
 	}
 	DL_FOREACH (o->reserved, d) {
