@@ -108,8 +108,10 @@
 #define WIRE_FORMAT_MOVES 12u
 /* Of the histories of values. */
 #define WIRE_FORMAT_HISTORY 12u
+/* Of a HistorySet that the quota of its token limits. */
+#define WIRE_FORMAT_HISTORY_QUOTAS 13u
 /* The newest format that this program reads. */
-#define WIRE_FORMAT_NEWEST 12u
+#define WIRE_FORMAT_NEWEST 13u
 
 /* Bytes that are packed, and not written to. */
 static inline ProtobufCBinaryData wire_name(const void *name, size_t len)

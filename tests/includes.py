@@ -28,7 +28,7 @@ BELOW = {
     "core/leases": PART,
     "core/queues": PART + ["core/store", "core/cache"],
     "core/cache": PART + ["core/store"],
-    "core/history": PART + ["core/store"],
+    "core/history": PART + ["core/store", "core/cache"],
     "core/clients": PART + ["core/store", "core/queues", "core/history"],
     "core/reports": PART + ["core/store", "core/locks", "core/leases", "core/queues", "core/cache"],
     "core/node": PURE,

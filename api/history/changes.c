@@ -104,8 +104,9 @@ static bool answer_set(const struct history_call *c, const struct history_answer
 			"there is no directory of that name at the top of cache/: make it first");
 	} else if (a->status == ST_NO_SPACE) {
 		api_refuse(c->request, MHD_HTTP_INSUFFICIENT_STORAGE, status_name(a->status),
-			"the limits of all histories together would exceed 1 GiB, or a disk is "
-			"full: give a lower 'max_bytes'; or, as root, list the histories with "
+			"the limits of all histories together would exceed 1 GiB, or those of "
+			"your token's histories its quota, or a disk is full: give a lower "
+			"'max_bytes'; or, as root, list the histories with "
 			"'coordctl history', and shrink one with 'coordctl history --keep 30d "
 			"--max-bytes 1M DIRECTORY'");
 	} else {

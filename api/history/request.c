@@ -113,7 +113,7 @@ bool history_call_init(struct history_call *ret_call, struct api *a, struct http
 	*ret_call = (struct history_call){.api = a,
 		.request = r,
 		.key = {key, len},
-		.user = {user.uid, api_is_privileged(user)},
+		.user = {user.uid, api_is_privileged(user), user.bearer},
 		.answer = answer};
 	(void)history_access(ret_call->key, &need);
 	return len == 0 || api_rules_allow(a, r, need.verb, need.folder,

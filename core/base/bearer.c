@@ -73,7 +73,8 @@ uint64_t bearer_quota(const struct node *n, uint64_t bearer, uint64_t quota)
 static bool adds_bytes(const Wire__Command *command)
 {
 	return command->op_case == WIRE__COMMAND__OP_QUEUE_PUSH ||
-	       command->op_case == WIRE__COMMAND__OP_VALUE_CREATE;
+	       command->op_case == WIRE__COMMAND__OP_VALUE_CREATE ||
+	       command->op_case == WIRE__COMMAND__OP_HISTORY_SET;
 }
 
 void bearer_stamp(

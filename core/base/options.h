@@ -26,6 +26,8 @@ struct node_options {
 	uint32_t timeo_ms;           /* time limit of operations that have one */
 	uint64_t snapshot_log_bytes; /* take a snapshot when the log in memory is larger */
 	size_t snapshot_slice_bytes; /* written per turn while taking one; default 8 KiB */
+	uint64_t work_slice;         /* steps of a turn (state/work.h); default 262,144 */
+	size_t costly_names;         /* a command on more names needs the permit; default 64 */
 	bool delegation;             /* ask for delegations of locks (delegation.c) */
 	size_t delegations_idle_max; /* free locks that stay delegated; default 65536 */
 	uint32_t delegation_idle_ms; /* and for how long at most; default 10000 */

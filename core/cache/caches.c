@@ -144,7 +144,7 @@ void caches_turn(struct node *n)
 	ops_turn(n);
 	lines_evict(n);
 	lines_late(n);
-	while (n->caches->home_work != NULL || n->caches->work != NULL) {
+	while (n->caches->home_work != NULL || n->caches->work != NULL || permits_turn(n)) {
 		home_turn(n);
 		lines_turn(n);
 	}

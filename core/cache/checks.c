@@ -150,25 +150,13 @@ static void check_name(struct node *n, const struct value *name)
 	}
 }
 
-/* The name after `v` in a walk of all that are below `top`; NULL: there is none. */
-static const struct value *next_below(
-	const struct state *s, const struct value *top, const struct value *v)
-{
-	const struct value *next = v->directory ? state_value_after(s, v, 0) : NULL;
-
-	for (; next == NULL && v != top; v = v->dir) {
-		next = state_value_after(s, v->dir, v->place);
-	}
-	return next;
-}
-
 static void check_moved(struct node *n, const struct value *top)
 {
 	const struct value *v = top;
 
 	for (unsigned i = 0; v != NULL && i < MOVED_NAMES_MAX; i++) {
 		check_name(n, v);
-		v = next_below(n->state, top, v);
+		v = value_next_below(top, v);
 	}
 	if (v != NULL) {
 		ephemeral_review(n);

@@ -64,6 +64,7 @@
 #include "include/coordfs/watch.h"
 #include "core/base/audit_budget.h"
 #include "core/cache/caches.h"
+#include "core/cache/permit.h"
 
 /* --- lines ---------------------------------------------------------------------------------- */
 
@@ -235,6 +236,7 @@ struct cache_keys {
 enum cache_op_state {
 	CACHE_OP_WAITS,     /* waits for `line` */
 	CACHE_OP_THROTTLED, /* waits while throttle_is_closed(), and then for its line */
+	CACHE_OP_QUEUED,    /* is costly: waits for the permit, and then for its line */
 	CACHE_OP_READY,     /* has the line; on the list of answers */
 	CACHE_OP_SYNCS,     /* waits for the write-back of `image` */
 	CACHE_OP_FOLLOWS,   /* waits for the write-back of all changes up to `last_change` */
@@ -261,11 +263,14 @@ struct core_cache_op {
 	bool overdue;   /* FLIES: on the list of answers, for ST_TIMEOUT */
 	uint64_t file;  /* for core_cache_want_file(); 0: `name` counts */
 	struct cache_keys keys;
-	unsigned n_pins; /* lines that it has pinned */
-	uint64_t unseen; /* for a removal: the file, if it must still be unseen; otherwise 0 */
-	bool hides;      /* for a creation: the value is hidden */
-	bool unmade;     /* for a removal: the value of `name` must still have no living maker */
-	bool removes;    /* a removal that a program has asked for, not an expiry */
+	unsigned n_pins;  /* lines that it has pinned */
+	uint64_t unseen;  /* for a removal: the file, if it must still be unseen; otherwise 0 */
+	bool hides;       /* for a creation: the value is hidden */
+	bool unmade;      /* for a removal: the value of `name` must still have no living maker */
+	bool removes;     /* a removal that a program has asked for, not an expiry */
+	bool is_permit;   /* it only pins the line of permit.c */
+	bool is_admitted; /* it has got the permit */
+	struct permit_wait permit;
 	core_cache_may_fn *may; /* must allow the change before it is submitted; NULL: no check */
 	uint8_t *packed;        /* owned: the command of a change of names; or NULL */
 	size_t len;
@@ -350,6 +355,27 @@ struct cache_counters {
 			     went */
 };
 
+/* permit.c */
+struct permits {
+	enum {
+		PERMIT_FREE,
+		PERMIT_ASKED,
+		PERMIT_USED,
+		PERMIT_ENDED,
+		PERMIT_RESTS
+	} step;
+	struct permit_wait *waiting;      /* utlist; borrowed */
+	const struct permit_wait *holder; /* borrowed; NULL: none */
+	struct core_cache_op *op;         /* borrowed: has or wants the line; or NULL */
+	uint64_t caller;                  /* of the holder */
+	uint64_t incarnation, seq;        /* of its command; `seq` 0: it has sent none */
+	uint64_t granted_ms, rest_ms;
+	uint64_t until_ms; /* of ENDED and RESTS; otherwise 0 */
+};
+
+/* true: something has happened, and lines may have work. */
+bool permits_turn(struct node *n);
+
 struct caches {
 	struct cache_line *lines; /* utlist; owned */
 	struct cache_line *lines_by_key;
@@ -381,6 +407,8 @@ struct caches {
 	uint64_t n_closed_lost;  /* images that were lost with such a change */
 	uint64_t untracked_loss; /* the highest lost revision that `losses` does not have */
 	struct cache_throttle throttle;
+	struct permits permits;
+	uint64_t wakings; /* counts the walks of op_watches.c */
 	bool has_unlogged_losses;
 	struct audit_budget loss_lines; /* of the log */
 	struct core_cache_op *follows;  /* utlist by wait_prev/wait_next, oldest first */

@@ -6,6 +6,7 @@
 
 #include "core/cache/op.h"
 #include "core/state/access.h"
+#include "core/state/work.h"
 #include "core/store/store.h"
 
 void cache_op_wait_on(struct node *n, struct core_cache_op *op, uint64_t key)
@@ -39,6 +40,9 @@ void cache_op_detach(struct node *n, struct core_cache_op *op)
 		line_queue(n, op->line);
 		break;
 	case CACHE_OP_THROTTLED:
+		break;
+	case CACHE_OP_QUEUED:
+		permit_end(n, &op->permit);
 		break;
 	case CACHE_OP_READY:
 		op->line->n_answering--;
@@ -81,6 +85,7 @@ void cache_op_detach(struct node *n, struct core_cache_op *op)
 /* The operation must be on no list except caches->ops. */
 static void op_free(struct node *n, struct core_cache_op *op)
 {
+	permit_end(n, &op->permit);
 	DL_DELETE(n->caches->ops, op);
 	free((void *)(uintptr_t)op->name.bytes);
 	free(op->packed);
@@ -144,6 +149,14 @@ static bool may_have_line(struct node *n, uint64_t key, bool change)
 	       node_report_unless(n, access_line(n->state, n->rights, key, change, &lacks), &lacks);
 }
 
+/* A value with many names costs the servers much at each write-back. */
+static bool needs_permit(const struct node *n, const struct core_cache_op *op)
+{
+	const struct value *v = op->change && !op->is_admitted ? cache_op_value(n, op) : NULL;
+
+	return v != NULL && value_is_costly(v, n->o.costly_names);
+}
+
 /* A throttled operation waits for no line, so that other programs and nodes can use the value. */
 static void begin_wait(struct node *n, struct core_cache_op *op)
 {
@@ -155,9 +168,25 @@ static void begin_wait(struct node *n, struct core_cache_op *op)
 	}
 	if (op->is_bulk && throttle_is_closed(n)) {
 		op->state = CACHE_OP_THROTTLED;
+	} else if (needs_permit(n, op)) {
+		cache_op_queue(n, op);
 	} else {
 		cache_op_wait_on(n, op, key_of(n, op));
 	}
+}
+
+static void admitted(void *arg)
+{
+	struct core_cache_op *op = arg;
+
+	op->is_admitted = true;
+	cache_op_wait_on(op->node, op, op->packed != NULL ? op->keys.of[0] : key_of(op->node, op));
+}
+
+void cache_op_queue(struct node *n, struct core_cache_op *op)
+{
+	op->state = CACHE_OP_QUEUED;
+	permit_want(n, &op->permit, admitted, op);
 }
 
 /* Wait for the file or name in `op`. `key`: of the line that decides if there is no such value. */
@@ -225,13 +254,18 @@ void core_cache_will_write(struct core_cache_op *op, uint64_t size)
 		op->is_bulk || store_takes_value(op->node, cache_op_value(op->node, op), size);
 }
 
+static bool pins(const struct core_cache_op *op)
+{
+	return op->packed != NULL || op->is_permit;
+}
+
 static bool can_use(const struct node *n, const struct core_cache_op *op)
 {
 	if (!op->change) {
 		return line_reads(n, op->line);
 	}
 	/* A change of names adds nothing that can be lost, and may make room in a full store. */
-	return line_writes(n, op->line) && (op->packed != NULL || !images_are_overdue(n));
+	return line_writes(n, op->line) && (pins(op) || !images_are_overdue(n));
 }
 
 /* Fetch the bytes for an operation that can use its line. A change of names needs none. */
@@ -300,7 +334,7 @@ void ops_serve(struct node *n, struct cache_line *l)
 			continue;
 		}
 		l->served = !waits;
-		if (op->packed != NULL) {
+		if (pins(op)) {
 			pin(n, op);
 			continue;
 		}
@@ -332,10 +366,13 @@ static void answer_ready(struct node *n, struct core_cache_op *op)
 {
 	bool gone = op->file != 0 && cache_op_value(n, op) == NULL;
 
-	if (!still_ready(n, op) || (op->is_bulk && throttle_is_closed(n))) {
+	if (!still_ready(n, op) || (op->is_bulk && throttle_is_closed(n)) || needs_permit(n, op)) {
 		cache_op_detach(n, op);
 		begin_wait(n, op);
 		return;
+	}
+	if (op->is_admitted && cache_op_value(n, op) != NULL) {
+		permit_charge(n, &op->permit, value_work(cache_op_value(n, op)));
 	}
 	n->caches->answering = op->line;
 	cache_op_detach(n, op);
@@ -499,8 +536,8 @@ bool core_cache_waits_for_node(const struct core_cache_op *op)
 {
 	const struct node *n = op->node;
 
-	return waits_for_others(op) && node_lives(n) && node_leader(n) != 0 &&
-	       store_fault(n) == NULL;
+	return (op->state == CACHE_OP_QUEUED || waits_for_others(op)) && node_lives(n) &&
+	       node_leader(n) != 0 && store_fault(n) == NULL;
 }
 
 /* A change of names has a short time limit, which is for a missing majority. While it waits for one
@@ -566,7 +603,8 @@ void caches_note_waits(const struct node *n, struct waits *w)
 	const struct core_cache_op *op;
 
 	DL_FOREACH (n->caches->ops, op) {
-		if (op->state != CACHE_OP_READY && op->state != CACHE_OP_DONE) {
+		if (op->state != CACHE_OP_READY && op->state != CACHE_OP_DONE &&
+			op->state != CACHE_OP_QUEUED) {
 			waits_note(w, wait_of(n, op), op->since_ms);
 		}
 	}

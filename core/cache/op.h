@@ -5,6 +5,7 @@
  *             ^                |
  *             +-- line lost ---+
  *           THROTTLED --the store has caught up--> WAITS
+ *           QUEUED --the permit--> WAITS, also for names
  *   sync:   SYNCS --written, or lost--> DONE --answered--> gone
  *   follow: FOLLOWS --all written, or lost--> DONE --answered--> gone
  *   watch:  WATCHES --line changed, or left--> DONE --answered--> gone
@@ -20,6 +21,8 @@
 /* op.c */
 struct core_cache_op *cache_op_new(struct node *n, core_cache_fn *done, void *arg);
 void cache_op_wait_on(struct node *n, struct core_cache_op *op, uint64_t key);
+/* Wait for the permit, and then for the first line. */
+void cache_op_queue(struct node *n, struct core_cache_op *op);
 void cache_op_unpin(struct node *n, struct core_cache_op *op);
 /* Remove the operation from the list of its state. */
 void cache_op_detach(struct node *n, struct core_cache_op *op);

@@ -13,6 +13,7 @@
 #include "core/cache/makers.h"
 #include "core/cache/op.h"
 #include "core/state/access.h"
+#include "core/state/work.h"
 
 static void name_result(struct node *n, void *arg, const struct command *c);
 
@@ -31,6 +32,15 @@ static bool needs_others(struct node *n, struct core_cache_op *op, const Wire__C
 	return true;
 }
 
+static bool has_too_many_links(const struct node *n, const Wire__Command *command)
+{
+	const struct value *v = command->op_case == WIRE__COMMAND__OP_VALUE_LINK
+					? state_value(n->state, command->value_link->file)
+					: NULL;
+
+	return v != NULL && 1 + v->rare->n_further >= CORE_CACHE_LINKS_MAX;
+}
+
 /* Are all lines here, and no bytes lost? Otherwise the operation starts over, or fails. */
 static bool names_are_ready(struct node *n, struct core_cache_op *op)
 {
@@ -41,6 +51,9 @@ static bool names_are_ready(struct node *n, struct core_cache_op *op)
 	ready = !needs_others(n, op, command);
 	if (ready && losses_refuse(n, command)) {
 		cache_op_finish(n, op, ST_LOST, 0);
+		ready = false;
+	} else if (ready && has_too_many_links(n, command)) {
+		cache_op_finish(n, op, ST_TOO_BIG, 0);
 		ready = false;
 	}
 	wire__command__free_unpacked(command, NULL);
@@ -101,7 +114,7 @@ void op_pinned_step(struct node *n, struct core_cache_op *op)
 	}
 	op->submitted = true;
 	images_write_deferred(n);
-	command_send(n, NULL, op->packed, op->len, name_result, op);
+	permit_spend(n, &op->permit, command_send(n, NULL, op->packed, op->len, name_result, op));
 }
 
 static void name_result(struct node *n, void *arg, const struct command *c)
@@ -146,6 +159,8 @@ static struct core_cache_op *change_names(
 			   access_command(n->state, n->rights, command, &lacks) != ST_FORBIDDEN,
 			   &lacks)) {
 		cache_op_finish(n, op, ST_FORBIDDEN, 0);
+	} else if (command_is_costly(n->state, command, n->o.costly_names)) {
+		cache_op_queue(n, op);
 	} else {
 		cache_op_wait_on(n, op, op->keys.of[0]);
 	}

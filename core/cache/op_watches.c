@@ -5,6 +5,7 @@
 #include <utlist.h>
 
 #include "core/cache/op.h"
+#include "core/state/work.h"
 
 static void end_watch(struct core_cache_op *op, enum status st)
 {
@@ -83,17 +84,26 @@ void ops_restored(struct node *n)
 	ops_end_watches(n, UINT64_MAX, ST_OK);
 }
 
+/* The names of one value share most directories above them, and each is visited once. */
 static void entry_changed(struct node *n, const struct value *name, bool whole)
 {
+	struct caches *c = n->caches;
+
 	recent_add(n, name, whole);
-	for (const struct value *above = name->dir; above != NULL; above = above->dir) {
-		core_watches_wake(&n->caches->trees, above->file);
+	for (const struct value *above = name->dir;
+		c->trees != NULL && above != NULL && above->rare->woken != c->wakings;
+		above = above->dir) {
+		above->own_rare->woken = c->wakings;
+		core_watches_wake(&c->trees, above->file);
+		state_count_work(n->state, 1);
 	}
 }
 
 /* Call this for a change of the value that `v` is the first name of. */
 static void entries_changed(struct node *n, const struct value *v, bool whole)
 {
+	n->caches->wakings++;
+	state_count_work(n->state, v->rare->n_further * WORK_OF_OBJECT);
 	entry_changed(n, v, whole);
 	for (const struct value *other = v->rare->further; other != NULL;
 		other = other->rare->further_next) {
@@ -131,7 +141,7 @@ void caches_attr_set(struct node *n, const Wire__ValueSetAttr *w)
 
 	if (dir != NULL && dir->dir != NULL &&
 		(w->set & (CORE_CACHE_SET_MODE | CORE_CACHE_SET_UID | CORE_CACHE_SET_GID)) != 0) {
-		entry_changed(n, dir, true);
+		entries_changed(n, dir, true);
 		core_watches_wake(&n->caches->trees, dir->file);
 	}
 }

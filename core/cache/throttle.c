@@ -155,7 +155,8 @@ void throttle_tick(struct node *n)
 	}
 	DL_FOREACH (n->caches->ops, op) {
 		t->writers_wait = t->writers_wait || op->state == CACHE_OP_THROTTLED;
-		t->others_wait = t->others_wait || (op->state == CACHE_OP_WAITS && op->change &&
-							   op->packed == NULL && !op->is_bulk);
+		t->others_wait = t->others_wait ||
+				 (op->state == CACHE_OP_WAITS && op->change && op->packed == NULL &&
+					 !op->is_permit && !op->is_bulk);
 	}
 }

@@ -7,6 +7,7 @@
 
 #include "core/cache/makers.h"
 #include "core/state/access.h"
+#include "core/state/work.h"
 #include "core/store/route.h"
 #include "core/store/store.h"
 
@@ -358,6 +359,18 @@ static bool is_bulk(const struct node *n, const struct value *v,
 	       (change->hold && store_takes_value(n, v, size));
 }
 
+/* Would the change cause another write-back of a costly value? Its caller must wait for the permit
+ * then. The copy of an ephemeral value cannot wait. */
+static bool needs_permit(const struct node *n, const struct value *v, const struct cache_image *im,
+	const struct core_cache_change *change)
+{
+	const bool is_unsent =
+		im != NULL && im->is.revision > MAX(im->flight.revision, v->revision);
+
+	return !is_unsent && !change->undoes && change->maker == NULL &&
+	       value_is_costly(v, n->o.costly_names);
+}
+
 static void change_bytes(struct cache_image *im, const struct core_cache_change *change)
 {
 	uint64_t offset;
@@ -497,7 +510,8 @@ enum status core_cache_change(struct core *c, uint64_t file, const struct core_c
 		(im == NULL || im->held_until_ms == 0)) {
 		return ST_WAITING; /* other nodes go first, or hold after hold delays them */
 	}
-	if (is.data == NULL && !replaces_bytes(change)) {
+	if ((is.data == NULL && !replaces_bytes(change)) ||
+		(l != n->caches->answering && needs_permit(n, v, im, change))) {
 		return ST_WAITING;
 	}
 	size = size_after(is.size, change);

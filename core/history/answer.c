@@ -14,11 +14,10 @@
 
 /* A moment that is so little ahead is waited for: the asker's clock is not the cluster's. */
 #define AHEAD_MAX_US UINT64_C(100000)
-/* Names or entries that one page looks at, and its bytes. Arbitrary: a turn stays short. */
-#define EXAMINED_MAX 16384u
-#define PAGE_BYTES_MAX (1u << 20)
-#define LINKS_MAX 40u    /* as in Linux */
-#define STEPS_MAX 16384u /* parts of a path with its links; arbitrary */
+#define PAGE_BYTES_MAX (1u << 20) /* arbitrary: a turn stays short */
+#define PATH_BYTES_PER_NAME 32u   /* to walk a path takes about as long as to examine so many */
+#define LINKS_MAX 40u             /* as in Linux */
+#define STEPS_MAX 16384u          /* parts of a path with its links; arbitrary */
 /* Each step looks up the path so far; this limits the sum of their lengths. The longest path fits
  * if it has up to 250 parts. */
 #define WALKED_BYTES_MAX (1u << 20)
@@ -92,9 +91,13 @@ static void add_change(const struct history_inquiry *q, const struct history_ent
 	add_item(q, &item);
 }
 
-static bool page_is_full(const struct history_inquiry *q, size_t examined, size_t listed)
+/* Count names or entries as examined, for this page and for the turn. */
+static bool page_is_full(
+	const struct history_inquiry *q, size_t *examined, size_t more, size_t listed)
 {
-	return examined == EXAMINED_MAX || listed == HISTORY_PAGE_MAX ||
+	*examined += more;
+	*q->examined += more;
+	return *examined >= HISTORY_EXAMINED_MAX || listed == HISTORY_PAGE_MAX ||
 	       q->answer->len >= PAGE_BYTES_MAX;
 }
 
@@ -209,6 +212,7 @@ static bool is_final(const struct history_inquiry *q)
 static struct history_view view_of(
 	const struct history_inquiry *q, const struct history *h, const struct history_path *path)
 {
+	*q->examined += 1 + path->len / 2; /* it may have so many parts */
 	return history_view(q->state, h, history_path_name(path), q->question->at_us);
 }
 
@@ -308,7 +312,7 @@ static void list(const struct history_inquiry *q, const struct history *h, struc
 			add_name(q, name, &stat);
 			listed++;
 		}
-		if (page_is_full(q, ++examined, listed)) {
+		if (page_is_full(q, &examined, 1, listed)) {
 			ADD(q, .after_name = wire_name(name.bytes, name.len));
 			return;
 		}
@@ -381,7 +385,8 @@ static void list_changes(const struct history_inquiry *q, const struct history *
 			add_change(q, e);
 			listed++;
 		}
-		if (i > 0 && page_is_full(q, ++examined, listed)) {
+		if (i > 0 && page_is_full(q, &examined, 1 + e->name->path_len / PATH_BYTES_PER_NAME,
+				     listed)) {
 			ADD(q, .before_serial = e->serial);
 			return;
 		}

@@ -18,7 +18,7 @@ struct lane {
 
 struct history_flush {
 	struct node *node;                 /* borrowed */
-	struct core_name path;             /* its bytes are owned */
+	struct core_name path;             /* borrowed */
 	struct core_queue_op *catching_up; /* borrowed */
 	uint64_t *files;                   /* owned: those that no lane has taken */
 	size_t n_files, files_cap;
@@ -43,21 +43,11 @@ static const struct value *value_at(const struct state *s, struct core_name path
 
 static void list_files(struct history_flush *f, const struct value *top)
 {
-	const struct value *v = top;
-
-	while (v != NULL) {
+	for (const struct value *v = top; v != NULL; v = value_next_below(top, v)) {
 		if (!v->directory) {
 			GROW(f->files, f->files_cap, f->n_files + 1);
 			f->files[f->n_files++] = v->rare->names != 0 ? v->rare->names : v->file;
 		}
-		if (v->rare->children != NULL) {
-			v = v->rare->children;
-			continue;
-		}
-		while (v != top && v->dir_next == NULL) {
-			v = v->dir;
-		}
-		v = v != top ? v->dir_next : NULL;
 	}
 }
 
@@ -113,7 +103,7 @@ struct history_flush *history_flush_begin(struct node *n, struct core_name path)
 	struct history_flush *f = xcalloc(1, sizeof *f);
 
 	f->node = n;
-	f->path = (struct core_name){xmemdup(path.bytes, path.len), path.len};
+	f->path = path;
 	f->catching_up = core_queue_catch_up(core_of_node(n), caught_up, f);
 	return f;
 }
@@ -137,7 +127,6 @@ void history_flush_free(struct history_flush *f)
 			core_cache_forget(core_of_node(f->node), f->lanes[i].op);
 		}
 	}
-	free((void *)(uintptr_t)f->path.bytes);
 	free(f->files);
 	free(f);
 }

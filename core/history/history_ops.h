@@ -11,6 +11,10 @@ void history_ops_init(struct node *n);
 void history_ops_fini(struct node *n);
 /* Advance all operations, and answer those that are done. true: one was answered. */
 bool history_ops_turn(struct node *n);
+/* Renew the budget of the questions. */
+void history_ops_begin_turn(struct node *n);
+/* Has it left questions for the next turn? */
+bool history_ops_want_turn(const struct node *n);
 
 /* --- on a server ------------------------------------------------------------------------------ */
 

@@ -15,6 +15,10 @@
 
 /* --- answer.c --------------------------------------------------------------------------------- */
 
+/* Names or entries that one page looks at. When the questions of a turn have looked at so many,
+ * the others wait. Arbitrary: a turn stays short. */
+#define HISTORY_EXAMINED_MAX 16384u
+
 struct history_inquiry {
 	const struct state *state;
 	const struct rights *rights; /* of a client's token; NULL: no limits */
@@ -23,6 +27,7 @@ struct history_inquiry {
 
 	/* Results. */
 	struct wire_buf *answer;      /* gets a packed HistoryAnswer, without `data` */
+	size_t *examined;             /* grows by the names and entries that were looked at */
 	const struct core_data *data; /* borrowed from the state: the bytes to read; or NULL */
 	bool is_forbidden;            /* by `rights` */
 };
@@ -47,7 +52,8 @@ void history_read_free(struct node *n, struct history_read *r); /* accepts NULL 
 
 struct history_flush;
 
-/* Begin to store all changes that any node has made so far at the path and below it. */
+/* Begin to store all changes that any node has made so far at the path and below it. The path
+ * is borrowed until the flush is freed. */
 struct history_flush *history_flush_begin(struct node *n, struct core_name path);
 /* ST_WAITING, ST_OK, or why a change is not stored. */
 enum status history_flush_result(const struct history_flush *f);

@@ -3,9 +3,11 @@
  *
  *   a question on a server   CATCHES_UP --> INQUIRES --> READS --> DONE
  *   a question on a client   UNASKED <--> ASKED --> DONE
- *   a change                 UNSENT <--> SENT --> DONE
- *   an erasure               FLUSHES --> UNSENT <--> SENT --> DONE
+ *   a change                 QUEUED --> UNSENT <--> SENT --> DONE
+ *   an erasure               QUEUED --> FLUSHES --> UNSENT <--> SENT --> DONE
  *
+ * A change waits in QUEUED for the permit, as it may drop a whole history. An erasure waits
+ * there again if its flush has outlasted the permit.
  * A question stays in INQUIRES until its moment is final, and has this node send a seal meanwhile.
  * A client asks again on each new link, and a change is sent again if its session ended before it.
  * The deadline, a stop of the node and a revoked token lead to DONE from any step.
@@ -14,12 +16,15 @@
 
 #include "include/coordfs/queue.h"
 #include "core/base/author.h"
+#include "core/cache/permit.h"
 #include "core/history/internal.h"
+#include "core/state/work.h"
 
 /* Questions that a client has open at its server, and that the server accepts: a client does not
  * wait for those that it has given up. Arbitrary; each answer may have HISTORY_READ_MAX. */
 #define ASKED_MAX 4u
 #define SERVED_MAX 32u
+#define BYTES_PER_NAME 64u /* to read so many takes about as long as to examine a name */
 
 enum step {
 	STEP_CATCHES_UP,
@@ -27,6 +32,7 @@ enum step {
 	STEP_READS,
 	STEP_UNASKED,
 	STEP_ASKED,
+	STEP_QUEUED,
 	STEP_FLUSHES,
 	STEP_UNSENT,
 	STEP_SENT,
@@ -37,9 +43,12 @@ struct core_history_op {
 	struct node *node; /* borrowed */
 	enum step step;
 	uint64_t deadline_ms;
-	Wire__HistoryQuestion *question;   /* owned; NULL: a change */
-	struct wire_buf change;            /* a packed command */
-	bool gives_back;                   /* that may use the reserve of a full disk */
+	Wire__HistoryQuestion *question; /* owned; NULL: a change */
+	struct wire_buf change;          /* a packed command */
+	bool gives_back;                 /* that may use the reserve of a full disk */
+	struct core_name erases;         /* its bytes are owned; NULL: it is no erasure */
+	bool is_flushed;
+	struct permit_wait permit;
 	struct core_queue_op *catching_up; /* borrowed; CATCHES_UP */
 	struct history_read *read;         /* owned; READS */
 	struct history_flush *flush;       /* owned; FLUSHES */
@@ -56,7 +65,9 @@ struct history_ops {
 	struct core_history_op *all; /* utlist; owned; the oldest first */
 	uint64_t last_request;
 	size_t n_asked;
+	size_t examined; /* by questions; each turn takes HISTORY_EXAMINED_MAX off */
 	bool is_sealing;
+	bool put_off; /* a question waits for the next turn */
 };
 
 void history_ops_init(struct node *n)
@@ -86,6 +97,9 @@ static void move(struct core_history_op *op, enum step step)
 	if (op->command != NULL) {
 		TAKE(op->command)->arg = NULL;
 	}
+	if (step == STEP_DONE) {
+		permit_end(n, &op->permit);
+	}
 	history_read_free(n, TAKE(op->read));
 	history_flush_free(TAKE(op->flush));
 	n->history_ops->n_asked += step == STEP_ASKED;
@@ -108,6 +122,7 @@ static void finish(struct core_history_op *op, enum status st)
 static void op_free(struct core_history_op *op)
 {
 	wire__history_question__free_unpacked(op->question, NULL);
+	free((void *)(uintptr_t)op->erases.bytes);
 	wire_buf_fini(&op->change);
 	wire_buf_fini(&op->answer);
 	free(op);
@@ -237,11 +252,16 @@ static void inquire(struct node *n, struct core_history_op *op)
 		.rights = state_rights(n->state, op->asker.limited_by),
 		.now_us = n->unix_ms * 1000 + 999,
 		.question = w,
-		.answer = &op->answer};
+		.answer = &op->answer,
+		.examined = &n->history_ops->examined};
 	struct access lacks;
 
 	if (members_lacking(n, WIRE_FORMAT_HISTORY) != 0) {
 		finish(op, ST_TOO_OLD);
+		return;
+	}
+	if (state_is_unfinished(n->state) || n->history_ops->examined >= HISTORY_EXAMINED_MAX) {
+		n->history_ops->put_off = true;
 		return;
 	}
 	if (!history_inquire(&q)) {
@@ -256,6 +276,7 @@ static void inquire(struct node *n, struct core_history_op *op)
 	}
 	move(op, q.data != NULL ? STEP_READS : STEP_DONE);
 	if (q.data != NULL) {
+		n->history_ops->examined += MIN(w->len, core_data_size(q.data)) / BYTES_PER_NAME;
 		op->read = history_read_begin(n, q.data, w->offset, w->len);
 		collect(op);
 	}
@@ -302,14 +323,29 @@ void history_ops_answered(struct node *n, const Wire__HistoryAnswer *w)
 
 /* --- changes ---------------------------------------------------------------------------------- */
 
-static struct core_history_op *change_new(
-	struct node *n, Wire__Command *command, core_history_fn *done, void *arg)
+/* An erasure flushes first: a later write-back would put the replaced bytes into an entry. */
+static void admitted(void *arg)
 {
-	struct core_history_op *op = op_new(n, STEP_UNSENT);
+	struct core_history_op *op = arg;
+	const bool flushes = op->erases.bytes != NULL && !op->is_flushed;
+
+	move(op, flushes ? STEP_FLUSHES : STEP_UNSENT);
+	if (flushes) {
+		op->flush = history_flush_begin(op->node, op->erases);
+	}
+}
+
+static struct core_history_op *change_new(
+	struct node *n, Wire__Command *command, uint64_t bearer, core_history_fn *done, void *arg)
+{
+	struct core_history_op *op = op_new(n, STEP_QUEUED);
+	struct bearer_wire bearer_wire;
 	Wire__Author author;
 
+	permit_want(n, &op->permit, admitted, op);
 	command->format = WIRE_FORMAT_HISTORY;
 	author_stamp(n, command, &author);
+	bearer_stamp(n, bearer, command, &bearer_wire);
 	op->change.len = wire__command__pack(
 		command, wire_buf_reserve(&op->change, wire__command__get_packed_size(command)));
 	op->done = done;
@@ -329,7 +365,8 @@ struct core_history_op *core_history_set(struct core *c, const struct history_se
 	w.keep_ms = to->keep_ms;
 	w.max_bytes = to->max_bytes;
 	w.max_entries = to->max_entries;
-	op = change_new(node_of_core(c), WIRE_COMMAND(HISTORY_SET, history_set, &w), done, arg);
+	op = change_new(node_of_core(c), WIRE_COMMAND(HISTORY_SET, history_set, &w), user.bearer,
+		done, arg);
 	op->gives_back = to->keep_ms == 0;
 	return op;
 }
@@ -343,10 +380,10 @@ struct core_history_op *core_history_erase(struct core *c, struct core_name path
 	w.path = wire_name(path.bytes, path.len);
 	w.uid = user.uid;
 	w.privileged = user.privileged;
-	op = change_new(node_of_core(c), WIRE_COMMAND(HISTORY_ERASE, history_erase, &w), done, arg);
+	op = change_new(
+		node_of_core(c), WIRE_COMMAND(HISTORY_ERASE, history_erase, &w), 0, done, arg);
 	op->gives_back = true;
-	move(op, STEP_FLUSHES); /* a later write-back would put the replaced bytes into an entry */
-	op->flush = history_flush_begin(op->node, path);
+	op->erases = (struct core_name){xmemdup(path.bytes, path.len), path.len};
 	return op;
 }
 
@@ -377,13 +414,17 @@ static void send_change(struct node *n, struct core_history_op *op)
 	move(op, STEP_SENT);
 	op->command = op->gives_back ? command_send_reserved(n, c->data, c->len, decided, op)
 				     : command_send(n, NULL, c->data, c->len, decided, op);
+	permit_spend(n, &op->permit, op->command);
 }
 
 static void send_if_flushed(struct node *n, struct core_history_op *op)
 {
 	const enum status st = history_flush_result(op->flush);
 
-	if (st == ST_OK) {
+	if (st == ST_OK && permit_has_lapsed(n, &op->permit)) {
+		move(op, STEP_QUEUED);
+		op->is_flushed = true;
+	} else if (st == ST_OK) {
 		move(op, STEP_UNSENT);
 		send_change(n, op);
 	} else if (st != ST_WAITING) {
@@ -451,4 +492,15 @@ bool history_ops_turn(struct node *n)
 		answer(n, op);
 		any = true;
 	}
+}
+
+void history_ops_begin_turn(struct node *n)
+{
+	n->history_ops->examined -= MIN(n->history_ops->examined, HISTORY_EXAMINED_MAX);
+	n->history_ops->put_off = false;
+}
+
+bool history_ops_want_turn(const struct node *n)
+{
+	return n->history_ops->put_off;
 }

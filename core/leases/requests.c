@@ -29,6 +29,7 @@ struct core_lease lease_describe(const struct cluster_lease *l)
 	return (struct core_lease){.serial = l->session.id,
 		.bearer = l->bearer,
 		.node = l->session.node,
+		.n_locks = l->session.n_claims,
 		.ttl_ms = l->ttl_ms,
 		.sure_ms = sure_of(l->ttl_ms)};
 }

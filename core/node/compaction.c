@@ -18,8 +18,10 @@
 #include "include/coordfs/problem.h"
 #include "core/cache/caches.h"
 #include "core/clients/clients.h"
+#include "core/history/history_ops.h"
 #include "core/node/internal.h"
 #include "core/plant.h"
+#include "core/state/work.h"
 
 /* Locks of a replaced state to free in one turn: this takes about as long as loading a slice. */
 #define FREE_LOCKS 1000
@@ -72,6 +74,7 @@ static void begin(struct node *n)
 	c->bytes = 0;
 	c->unreferring = !refers;
 	c->bytes_since = 0;
+	c->work_then = state_work(n->state);
 	c->due_bytes = n->o.snapshot_log_bytes;
 	c->buffered = 0;
 	index = state_snapshot_index(c->taking);
@@ -139,12 +142,20 @@ bool node_wants_turn(const struct node *n)
 	return (c->taking != NULL && c->buffered <= BUFFERED_MAX) || c->loading != NULL ||
 	       c->freeing != NULL || node_has_answers(n) || clients_want_turn(n) ||
 	       (!n->o.client && raft_is_applying(n->raft)) || rebuild_wants_turn(n) ||
-	       caches_want_turn(n);
+	       caches_want_turn(n) || state_is_unfinished(n->state) || history_ops_want_turn(n);
 }
 
 void compaction_applied(struct node *n, size_t bytes)
 {
 	n->own->compaction.bytes_since += bytes;
+}
+
+/* The time that a replay would take, as bytes of an ordinary log. */
+static uint64_t replay_bytes(const struct node *n)
+{
+	const struct compaction *c = &n->own->compaction;
+
+	return c->bytes_since + (state_work(n->state) - c->work_then);
 }
 
 /* Would another snapshot set this follower back? While it receives the newest one, it would have to
@@ -204,7 +215,7 @@ static bool is_worth_it(const struct node *n)
 	const uint64_t bytes = MIN(c->bytes, node_bytes_to_read(n) + objects * OBJECT_BYTES);
 	const uint64_t room = n->disk_size != 0 ? n->disk_free / 4 : UINT64_MAX;
 
-	return bytes < SMALL_BYTES || c->bytes_since >= MIN(bytes / 2, room);
+	return bytes < SMALL_BYTES || replay_bytes(n) >= MIN(bytes / 2, room);
 }
 
 /* Is the disk full of a log whose messages are gone, as after a purge? */
@@ -221,8 +232,8 @@ static bool is_due(const struct node *n)
 	const struct compaction *c = &n->own->compaction;
 
 	return c->asked || is_faulty(c) || frees_full_disk(n) ||
-	       (((c->bytes_since >= c->due_bytes && is_worth_it(n)) || helps_backlog(n)) &&
-		       c->bytes_since >= put_off_bytes(n));
+	       (((replay_bytes(n) >= c->due_bytes && is_worth_it(n)) || helps_backlog(n)) &&
+		       replay_bytes(n) >= put_off_bytes(n));
 }
 
 static bool may_begin(const struct node *n)
@@ -230,7 +241,8 @@ static bool may_begin(const struct node *n)
 	const struct compaction *c = &n->own->compaction;
 
 	return !c->finishing && c->install_index == 0 && !rebuild_is_due(n) &&
-	       n->now_ms >= MAX(c->no_room_ms, c->damaged_ms) && n->own->member_seen && is_due(n) &&
+	       !state_is_unfinished(n->state) && n->now_ms >= MAX(c->no_room_ms, c->damaged_ms) &&
+	       n->own->member_seen && is_due(n) &&
 	       state_index(n->state) <= raft_queued_index(n->raft) &&
 	       raft_term_at(n->raft, state_index(n->state)) != 0;
 }

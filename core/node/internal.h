@@ -82,6 +82,7 @@ struct leader {
 	uint64_t due_ms;     /* no session has to be ended before; 0: not known */
 	uint64_t promote_ms; /* when learners were last looked at */
 	uint64_t read_id;
+	uint64_t sessions_index;           /* of the last entry that may begin or end a session */
 	struct follower_session *sessions; /* uthash by session; owned */
 	struct keep_alive *keep_alives;    /* utlist by read_id; owned: they wait for a round */
 	struct keep_alive *confirmed;      /* likewise: they wait for their index */
@@ -95,6 +96,7 @@ struct compaction {
 	bool finishing;                /* all of it was written, but is not durable yet */
 	size_t buffered;               /* bytes that wait for the disk */
 	uint64_t bytes_since;  /* of log entries applied since the last snapshot was begun */
+	uint64_t work_then;    /* state_work() at that time */
 	uint64_t due_bytes;    /* begin the next snapshot at so many */
 	bool asked;            /* begin one as soon as possible */
 	uint64_t faults;       /* calls of compaction_renew() */

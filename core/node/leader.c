@@ -80,6 +80,7 @@ void leader_role_changed(struct node *n)
 	l->term = term;
 	l->since_ms = n->now_ms;
 	l->tick_ms = n->now_ms;
+	l->sessions_index = raft_last_index(n->raft);
 	if (NODE_PLANTED(PLANT_EXPIRE_EARLY)) {
 		l->since_ms -= MIN(n->now_ms, n->o.ttl_ms);
 	}
@@ -177,6 +178,15 @@ static ProtobufCBinaryData complete(struct node *n, const ProtobufCBinaryData *c
 	return copy;
 }
 
+/* The leader decides this, so that it also binds the clients of older releases. */
+static bool reserves_under_quota(
+	const struct node *n, const struct state_origin *is, uint64_t token)
+{
+	return is->sets_history &&
+	       (is->has_quota || (token != 0 && state_rights(n->state, token)->quota != 0)) &&
+	       members_lacking(n, WIRE_FORMAT_HISTORY_QUOTAS) == 0;
+}
+
 static int append(struct node *n, uint64_t from, const ProtobufCBinaryData *command,
 	const struct state_origin *said, const Wire__Propose *p)
 {
@@ -197,12 +207,19 @@ static int append(struct node *n, uint64_t from, const ProtobufCBinaryData *comm
 	if (is.is_stored && routes_know(n, from)) {
 		is.format = MAX(is.format, WIRE_FORMAT_UPLOADS);
 	}
+	if (reserves_under_quota(n, &is, p->limited_by)) {
+		is.format = WIRE_FORMAT_HISTORY_QUOTAS;
+	}
 	of_author = is.has_author ? routes_token(n, from) : NULL;
-	if (p->limited_by != 0 || is.of_lease || is.is_stored || of_author != NULL) {
+	if (p->limited_by != 0 || is.of_lease || is.is_stored || is.sets_history ||
+		of_author != NULL) {
 		completed = complete(n, command, &is, p->limited_by, of_author);
 		command = &completed;
 	}
 	rc = propose(n, command, p->patient);
+	if (is.seq == 0 && !is.of_lease) {
+		n->own->leader.sessions_index = raft_last_index(n->raft);
+	}
 	free(completed.data);
 	free(amended.data);
 	free(restamped.data);
@@ -294,7 +311,7 @@ static void answer(struct node *n, const struct keep_alive *k, bool gone)
 	ack.serial = k->serial;
 	ack.gone = gone;
 	ack.ttl_ms = gone ? 0 : state_session(n->state, k->session)->ttl_ms;
-	ack.index = state_index(n->state);
+	ack.index = MAX(state_index(n->state), k->index);
 	ack.time = cluster_clock_to_wire(n, &time);
 	ack.wrong_clocks = list;
 	ack.n_wrong_clocks = n->clock.n_wrong;
@@ -380,7 +397,15 @@ void leader_read_ready(struct node *n, uint64_t read_id, uint64_t index, bool ok
 	}
 }
 
-/* The state must be at the read index or past it. Under load, it may stay behind the commit. */
+/* Does the state have all sessions as they are at the read index? Costly commands before that index
+ * need not be applied yet. The leader has applied all entries of former terms. */
+static bool knows_sessions_at(const struct node *n, uint64_t index)
+{
+	return raft_applied(n->raft) >= index ||
+	       (raft_is_applying(n->raft) &&
+		       raft_applied(n->raft) >= n->own->leader.sessions_index);
+}
+
 void leader_answer(struct node *n)
 {
 	struct keep_alive *k, *tmp;
@@ -389,7 +414,7 @@ void leader_answer(struct node *n)
 		const struct session *s;
 		const struct follower_session *f;
 
-		if (raft_applied(n->raft) < k->index || !timekeeper_is_settled(n)) {
+		if (!knows_sessions_at(n, k->index) || !timekeeper_is_settled(n)) {
 			return; /* later ones have no lower index */
 		}
 		DL_DELETE(n->own->leader.confirmed, k);

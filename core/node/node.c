@@ -12,6 +12,7 @@
 #include <stdio.h>
 
 #include "core/cache/caches.h"
+#include "core/cache/permit.h"
 #include "core/base/settings.h"
 #include "core/clients/clients.h"
 #include "core/history/history_ops.h"
@@ -27,6 +28,7 @@
 #include "core/reports/past.h"
 #include "core/reports/problems.h"
 #include "core/reports/progress.h"
+#include "core/state/work.h"
 #include "core/store/store.h"
 
 /* Limit of repetitions in one flush: the rest waits for the next turn. */
@@ -96,8 +98,8 @@ static void on_apply(void *ctx, const struct raft_entry *e)
 		break;
 	}
 	stall_applied(n, rc == -EAGAIN);
-	if (rc == -EAGAIN) {
-		raft_apply_later(n->raft);
+	if (rc == -EAGAIN || rc == -EINPROGRESS) {
+		(rc == -EAGAIN ? raft_apply_later : raft_end_slice)(n->raft);
 		return;
 	}
 	if (rc < 0) {
@@ -194,6 +196,7 @@ void node_replace_state(struct node *n, struct state *fresh)
 	state_free(n->own->compaction.freeing);
 	n->own->compaction.freeing = n->state;
 	n->state = fresh;
+	n->own->compaction.work_then = state_work(fresh);
 	state_set_hooks(n->state, &n->own->hooks);
 	feed_restored(n);
 	view_changed(n);
@@ -361,6 +364,8 @@ void node_options_default(struct node_options *o)
 	state_limits_default(&o->limits);
 	NODE_OPTIONS(SET_DEFAULT)
 	o->snapshot_slice_bytes = 8u << 10;
+	o->work_slice = 256u << 10;
+	o->costly_names = 64;
 	o->compared_slice_size = 2048;
 	o->delegation = strcmp(OPTION_DELEGATION, "on") == 0;
 	o->delegations_idle_max = 65536;
@@ -584,7 +589,9 @@ void node_tick(struct node *n)
 
 uint64_t node_next_turn_ms(const struct node *n)
 {
-	return queues_next_turn_ms(n);
+	const uint64_t a = queues_next_turn_ms(n), b = permits_next_turn_ms(n);
+
+	return a == 0 || b == 0 ? MAX(a, b) : MIN(a, b);
 }
 
 void node_flush(struct node *n)
@@ -593,6 +600,10 @@ void node_flush(struct node *n)
 
 	compaction_load(n);
 	takeover_turn(n);
+	if (!n->o.client) {
+		state_begin_slice(n->state, n->o.work_slice);
+		history_ops_begin_turn(n);
+	}
 	for (int pass = 0; again && pass < PASSES_MAX && !n->failed; pass++) {
 		submit_flush(n);
 		if (n->o.client) {

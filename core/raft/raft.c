@@ -359,7 +359,7 @@ static void flush_messages(struct raft *r)
  * flush has applied. */
 static void apply_committed(struct raft *r, size_t *bytes)
 {
-	r->apply_later = false;
+	r->apply_later = r->applying = false;
 	while (r->applied < r->commit && !r->apply_later &&
 		*bytes < r->o.append_bytes_max + r->appended_bytes) {
 		const struct raft_entry *e = *rlog_at(&r->log, ++r->applied);
@@ -367,13 +367,19 @@ static void apply_committed(struct raft *r, size_t *bytes)
 		*bytes += rlog_entry_bytes(e);
 		r->env.apply(r->env.ctx, e);
 	}
-	r->applying = r->applied < r->commit && !r->apply_later;
+	r->applying = r->applying || (r->applied < r->commit && !r->apply_later);
 }
 
 void raft_apply_later(struct raft *r)
 {
 	r->applied--;
 	r->apply_later = true;
+}
+
+void raft_end_slice(struct raft *r)
+{
+	raft_apply_later(r);
+	r->applying = true;
 }
 
 /* Requests made by env->apply and env->read_ready, and stepping down, take effect in the same

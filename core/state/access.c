@@ -631,6 +631,31 @@ bool state_payer(const struct state *s, const Wire__Command *cmd, struct payer *
 	return !s->thin;
 }
 
+static uint64_t history_room(const struct state *s, const struct rights *r, struct core_name dir)
+{
+	uint64_t room = r != NULL && r->quota != 0 ? r->quota : UINT64_MAX;
+	struct access need;
+
+	for (const struct history *h = state_histories(s); h != NULL; h = h->hh.next) {
+		if (h != state_history(s, dir) &&
+			rights_allow(r, history_access(h->setting.dir, &need))) {
+			room -= MIN(room, h->setting.max_bytes);
+		}
+	}
+	return room;
+}
+
+uint64_t access_history_room(const struct state *s, const Wire__Command *cmd, struct core_name dir)
+{
+	struct rights bearer;
+
+	if (cmd->format < WIRE_FORMAT_HISTORY_QUOTAS) {
+		return UINT64_MAX;
+	}
+	return MIN(history_room(s, state_rights(s, cmd->limited_by), dir),
+		history_room(s, read_bearer(cmd->bearer, &bearer) ? &bearer : NULL, dir));
+}
+
 /* A token of the HTTP API of a client with limits has its own quota besides the client's. */
 static enum status access_client(
 	const struct state *s, const Wire__Command *cmd, struct access *ret_lacks)

@@ -76,6 +76,11 @@ bool access_upload(const struct rights *r, uint64_t bytes);
 bool access_size(const struct state *s, const struct rights *r, uint32_t format,
 	const struct value *v, uint64_t size);
 
+/* The largest `max_bytes` that the quotas of the command's tokens leave for the history of this
+ * directory. All other histories that a token may use count against its quota, with their limits.
+ */
+uint64_t access_history_room(const struct state *s, const Wire__Command *cmd, struct core_name dir);
+
 /* The access to `name` in the directory. With an empty name, the path ends in a slash. */
 struct access *access_of_path(
 	struct access *ret_access, enum verb verb, const struct value *dir, struct core_name name);

@@ -64,6 +64,7 @@
 #include "core/state/slice_digest.h"
 #include "core/state/values/data.h"
 #include "core/state/state.h"
+#include "core/state/work.h"
 
 #define STATE_UUID_BYTES 16
 
@@ -226,6 +227,10 @@ struct state {
 	size_t n_values;
 	uint64_t value_bytes; /* of all values and drafts, plus VALUE_OVERHEAD for each value */
 	struct histories *histories; /* owned; NULL: no directory has one */
+
+	/* These are not part of the state. */
+	uint64_t work, slice_end, free_work; /* see work.h */
+	uint64_t walk; /* the number of the present look at the values, by a history */
 
 	/* These describe the command being applied. */
 	const Wire__Command *command; /* borrowed */

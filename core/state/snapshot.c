@@ -315,6 +315,9 @@ static struct state_snapshot *begin(struct state *s, bool thin)
 	struct member *m;
 
 	ASSERT(*slot_of(s, thin) == NULL);
+	if (!thin && state_is_unfinished(s)) {
+		history_finish(s);
+	}
 	snap->state = s;
 	snap->index = s->index;
 	snap->thin = thin;

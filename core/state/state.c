@@ -40,6 +40,7 @@ struct state *state_new(const struct state_limits *limits, const struct state_ho
 	ASSERT(s->limits.waiters_max <= (size_t)1 << LOCK_TOKEN_SHIFT);
 	state_set_hooks(s, hooks);
 	s->format = WIRE_FORMAT;
+	s->slice_end = UINT64_MAX;
 	s->values_by_file.kind = VALUES_BY_FILE;
 	s->values_by_name.kind = VALUES_BY_NAME;
 	(void)value_new(s, CORE_CACHE_ROOT, true); /* on the state's lists */
@@ -420,6 +421,9 @@ static struct state_origin origin_of(const Wire__Command *cmd)
 
 	o.format = cmd->format;
 	o.moves = cmd->op_case == WIRE__COMMAND__OP_QUEUE_MOVE;
+	o.sets_history = cmd->op_case == WIRE__COMMAND__OP_HISTORY_SET;
+	o.has_quota = cmd->bearer != NULL && cmd->bearer->limits != NULL &&
+		      cmd->bearer->limits->quota != 0;
 	o.of_lease = is_of_lease(cmd);
 	o.has_author = command_has_author(cmd);
 	o.is_vouched = cmd->limited_by != 0 || cmd->client_token[0] != '\0';
@@ -468,6 +472,20 @@ int state_vet(const void *command, size_t len, struct state_origin *ret_origin)
 	return rc;
 }
 
+static int apply_in_slice(struct state *s, uint64_t index, const Wire__Command *cmd)
+{
+	if (s->histories != NULL && !history_before(s, cmd)) {
+		return -EINPROGRESS;
+	}
+	backlog_applies(s->backlog, index);
+	command_apply(s, index, cmd);
+	backlog_trim(s->backlog);
+	if (s->histories != NULL) {
+		history_after(s, cmd);
+	}
+	return 0;
+}
+
 int state_apply(struct state *s, uint64_t index, const void *command, size_t len)
 {
 	struct scratch scratch;
@@ -475,6 +493,9 @@ int state_apply(struct state *s, uint64_t index, const void *command, size_t len
 	int rc;
 
 	ASSERT(index > s->index);
+	if (state_slice_is_over(s)) { /* also if the last command is unfinished */
+		return -EINPROGRESS;
+	}
 	if (salvage_entry_node(command, len) != 0) {
 		leased_clear_missing(s);
 		state_skip(s, index);
@@ -487,9 +508,12 @@ int state_apply(struct state *s, uint64_t index, const void *command, size_t len
 		rc = -EAGAIN;
 	}
 	if (rc == 0) {
-		backlog_applies(s->backlog, index);
-		command_apply(s, index, cmd);
-		backlog_trim(s->backlog);
+		const uint64_t work = s->work;
+
+		s->slice_end += s->free_work;
+		rc = apply_in_slice(s, index, cmd);
+		s->slice_end -= s->free_work;
+		s->work -= MIN(s->work - work, s->free_work);
 	}
 	scratch_fini(&scratch);
 	return rc;

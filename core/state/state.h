@@ -242,6 +242,7 @@ void state_set_hooks(struct state *s, const struct state_hooks *hooks);
  * -EBADMSG      not a Command: impossible in a log whose checksums are right; the node stops
  * -EPROTO       a newer format than this program knows; the node stops and reports that
  * -EAGAIN       it needs messages of a damaged chunk (damage.h); nothing has changed
+ * -EINPROGRESS  the slice is over (work.h): give the same entry again in the next one
  */
 int state_apply(struct state *s, uint64_t index, const void *command, size_t len);
 /* A time of the cluster's clock. */
@@ -269,6 +270,8 @@ struct state_origin {
 	/* The command only releases something, or reports on it. Such commands may use the space
 	 * that is reserved on a full disk. */
 	bool gives_back;
+	bool sets_history;
+	bool has_quota;   /* its `bearer` has one */
 	bool moves;       /* see state_amend_move() */
 	bool of_lease;    /* the leader must set `lease_clock_ms` */
 	bool is_stored;   /* its bytes are in the store */

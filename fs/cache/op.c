@@ -66,6 +66,8 @@ static void refuse(struct cached_op *op, enum status st)
 {
 	if (op->kind == CACHED_REFRESH) {
 		cached_grant_refreshed(op, st);
+	} else if (op->req != NULL && op->kind == CACHED_LINK && st == ST_TOO_BIG) {
+		(void)fuse_reply_err(op->req, EMLINK);
 	} else if (op->req != NULL) {
 		/* The caller may be gone. */
 		(void)fuse_reply_err(op->req, op_errno(&op->wait.progress, st, has_written(op)));

@@ -375,8 +375,11 @@ struct core_cache_op *core_cache_remove(struct core *c, uint64_t dir, struct cor
 /* Remove the name of a value whenever the cluster allows that, without a result. */
 void core_cache_remove_later(struct core *c, uint64_t dir, struct core_name name);
 
+/* Each write concerns all names of a value. Arbitrary; values of older releases may have more. */
+#define CORE_CACHE_LINKS_MAX 10000u
+
 /* link(2): give a value another name. All names are equal: the value is removed with its last one.
- * ST_EXISTS; ST_DENIED: it is a directory. */
+ * ST_EXISTS; ST_DENIED: it is a directory; ST_TOO_BIG: it has CORE_CACHE_LINKS_MAX names. */
 struct core_cache_op *core_cache_link(struct core *c, uint64_t file, uint64_t dir,
 	struct core_name name, core_cache_fn *done, void *arg);
 
@@ -407,8 +410,8 @@ typedef enum status core_cache_may_fn(void *arg);
 /* Call this right after one of the functions above. `may` gets the argument of its callback. */
 void core_cache_ask_first(struct core_cache_op *op, core_cache_may_fn *may);
 
-/* Does the operation wait for another node's right to a value, while the cluster works? Such a wait
- * may take all of `timeo`, also for a change of names. */
+/* Does the operation wait for another node's right to a value, or behind costly commands, while the
+ * cluster works? Such a wait may take all of `timeo`, also for a change of names. */
 bool core_cache_waits_for_node(const struct core_cache_op *op);
 /* Does the operation still wait to begin? Another process can then do it in its place. */
 bool core_cache_has_not_begun(const struct core_cache_op *op);

@@ -28,6 +28,7 @@ struct core_lease {
 	uint64_t serial; /* the index of the entry that made it: never used again, and not 0 */
 	uint64_t bearer; /* of the last request in the log */
 	uint64_t node;   /* likewise */
+	size_t n_locks;  /* that it holds or waits for */
 	uint32_t ttl_ms;
 	/* After a renewal, the lease is certain to last so long, counted from any moment before
 	 * the operation began. */

@@ -12,8 +12,8 @@
 static void ask(const struct state *s, const Wire__HistoryQuestion *question)
 {
 	struct wire_buf packed = {0};
-	struct history_inquiry inquiry = {
-		s, .now_us = state_history_clock(s), .question = question, .answer = &packed};
+	struct history_inquiry inquiry = {s, .now_us = state_history_clock(s), .question = question,
+		.answer = &packed, .examined = &(size_t){0}};
 	Wire__HistoryAnswer *answer;
 
 	(void)history_inquire(&inquiry); /* a moment that is not final has an empty answer */

@@ -70,10 +70,10 @@ void histories_check(const struct state *s)
 {
 	size_t n_away = 0;
 
-	if (s->histories == NULL) {
+	if (s->histories == NULL || s->histories->recording.step != RECORDING_RESTS) {
 		return;
 	}
-	ASSERT(!s->thin && s->histories->all != NULL && s->histories->n_notes == 0);
+	ASSERT(!s->thin && s->histories->all != NULL && s->histories->recording.n_notes == 0);
 	check_set_backs(&s->histories->set_backs, s->histories->clock_us);
 	for (const struct history *h = state_histories(s); h != NULL; h = h->hh.next) {
 		n_away += check_history(s, h);

@@ -95,6 +95,19 @@ static void draw_limits(struct sim *s)
 	}
 }
 
+/* So that the few names of a run take several slices, and need the permit. This has its own
+ * generator, which leaves the other draws of a seed as they are. */
+static void draw_costs(struct sim *s)
+{
+	static const size_t names[] = {2, 3, 64};
+	struct rng r = {s->options.seed * 13 + 5};
+
+	for (unsigned id = 1; id <= SIM_IDS_MAX && sim_has(s, WITH_HISTORY); id++) {
+		s->nodes[id].options.work_slice = rng_magnitude(&r, 32, 16 * 1024);
+		s->nodes[id].options.costly_names = names[rng_below(&r, ARRAY_SIZE(names))];
+	}
+}
+
 static void draw_delegation(struct sim *s)
 {
 	uint32_t idle_ms = (uint32_t)rng_magnitude(&s->rng, 20, 5000);
@@ -330,6 +343,7 @@ void profile_draw(struct sim *s)
 void profile_draw_options(struct sim *s)
 {
 	draw_limits(s);
+	draw_costs(s);
 	draw_delegation(s);
 	if (sim_has(s, WITH_DEFAULTS)) {
 		use_defaults(s);

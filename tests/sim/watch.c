@@ -26,6 +26,7 @@
 #include <xxhash.h>
 
 #include "core/node/internal.h"
+#include "core/state/work.h"
 #include "core/wire.h"
 #include "tests/invariants/invariants.h"
 #include "tests/sim/historians.h"
@@ -537,7 +538,7 @@ static void watch_member(struct sim_node *n)
 	/* These checks are slow, so they do not run after every turn. A fault stays, and is found a
 	 * little later. */
 	if (applied != w->applied && applied % 8 == 0 && !n->sim->planting &&
-		chunkfile_is_readable(n)) {
+		chunkfile_is_readable(n) && !state_is_unfinished(node_state(n->node))) {
 		watch_state(n);
 		compare_with_model(n);
 	}
@@ -571,7 +572,7 @@ bool watch_agree(struct sim *s)
 	uint64_t index = raft_last_index(node_raft(leader->node));
 	uint64_t digest = state_digest(node_state(leader->node));
 
-	if (!chunkfile_is_readable(leader)) {
+	if (!chunkfile_is_readable(leader) || state_is_unfinished(node_state(leader->node))) {
 		return false;
 	}
 	for (unsigned id = 1; id <= SIM_IDS_MAX; id++) {
@@ -581,6 +582,7 @@ bool watch_agree(struct sim *s)
 			continue;
 		}
 		if (state_index(node_state(n->node)) != index || !chunkfile_is_readable(n) ||
+			state_is_unfinished(node_state(n->node)) ||
 			(!n->options.client && raft_last_index(node_raft(n->node)) != index)) {
 			return false;
 		}

@@ -3,6 +3,8 @@
  */
 #include "core/state/history/internal.h"
 
+#include "core/state/access.h"
+
 /* --- setting and ending --------------------------------------------------------------------- */
 
 static uint64_t bytes_of_others(const struct state *s, const struct history *own)
@@ -17,7 +19,7 @@ static uint64_t bytes_of_others(const struct state *s, const struct history *own
 
 /* Get the setting with which a new history begins. */
 static enum status first_setting(const struct state *s, struct core_name name,
-	struct history_user user, struct history_setting *ret_setting)
+	struct history_user user, uint64_t room, struct history_setting *ret_setting)
 {
 	const struct value *dir = value_child(s, CORE_CACHE_ROOT, name);
 
@@ -26,15 +28,17 @@ static enum status first_setting(const struct state *s, struct core_name name,
 	}
 	*ret_setting = (struct history_setting){.dir = name,
 		.owner = dir->uid,
-		.max_bytes = HISTORY_BYTES_DEFAULT,
+		.max_bytes = MAX(MIN(room, HISTORY_BYTES_DEFAULT), HISTORY_BYTES_MIN),
 		.max_entries = HISTORY_ENTRIES_MAX};
 	return user.privileged || user.uid == dir->uid ? ST_OK : ST_DENIED;
 }
 
 /* A history keeps its first owner: a later owner of the name must not get the past. */
-static enum status set(struct state *s, const Wire__HistorySet *w, bool is_limited)
+static enum status set(struct state *s, const Wire__Command *cmd)
 {
+	const Wire__HistorySet *w = cmd->history_set;
 	const struct core_name name = {w->dir.data, w->dir.len};
+	const uint64_t room = access_history_room(s, cmd, name);
 	const struct history_user user = {w->uid, w->privileged};
 	struct history *h = history_find(s, name);
 	struct history_setting to;
@@ -50,12 +54,12 @@ static enum status set(struct state *s, const Wire__HistorySet *w, bool is_limit
 		history_end(s, h);
 		return ST_OK;
 	}
-	if (is_limited && w->max_bytes > HISTORY_BYTES_DEFAULT) {
+	if (cmd->limited_by != 0 && w->max_bytes > HISTORY_BYTES_DEFAULT) {
 		return ST_DENIED; /* the client's own API refuses this first */
 	}
 	if (h != NULL) {
 		to = h->setting;
-	} else if ((st = first_setting(s, name, user, &to)) != ST_OK) {
+	} else if ((st = first_setting(s, name, user, room, &to)) != ST_OK) {
 		return st;
 	}
 	to.keep_ms = w->keep_ms;
@@ -64,7 +68,8 @@ static enum status set(struct state *s, const Wire__HistorySet *w, bool is_limit
 	if (!history_limits_are_valid(&to)) {
 		return ST_TOO_BIG;
 	}
-	if (bytes_of_others(s, h) + to.max_bytes > HISTORY_BYTES_TOTAL) {
+	if (bytes_of_others(s, h) + to.max_bytes > HISTORY_BYTES_TOTAL ||
+		to.max_bytes > MAX(room, h != NULL ? h->setting.max_bytes : 0)) {
 		return ST_NO_SPACE;
 	}
 	if (h == NULL) {
@@ -73,7 +78,9 @@ static enum status set(struct state *s, const Wire__HistorySet *w, bool is_limit
 		return ST_OK;
 	}
 	h->setting = to;
-	history_trim(s, h);
+	while (history_is_too_large(h)) {
+		history_drop_oldest(s, h);
+	}
 	s->histories->due_ms = 0;
 	histories_expire(s);
 	return ST_OK;
@@ -104,29 +111,24 @@ static int compare_files(const void *a, const void *b)
 
 /* The values that the path and those below it have, or had before any entry. A value that has one
  * of these paths now, and came from another name, has an entry for its arrival. */
-static struct files files_of(const struct state *s, const struct history *h, struct core_name path)
+static struct files files_of(struct state *s, const struct history *h, struct core_name path)
 {
-	const struct history_name *top = history_name(h, path);
-	struct history_path present;
+	struct history_name *top = history_name(h, path);
 	struct files f = {0};
 
-	for (size_t i = 0; top != NULL && i < h->entries.n; i++) {
-		const struct history_entry *e = history_ring_at(&h->entries, i);
-		const struct history_ring *of_name = &e->name->entries;
-
-		if (!history_name_is_within(e->name, top)) {
-			continue;
+	s->walk++;
+	for (struct history_name *at = top; at != NULL; at = history_name_next_below(top, at)) {
+		for (size_t i = 0; i < at->entries.n; i++) {
+			files_add(&f, &history_ring_at(&at->entries, i)->was);
 		}
-		files_add(&f, &e->was);
-		if (e == history_ring_at(of_name, of_name->n - 1)) {
-			struct history_view is;
+		if (at->entries.n > 0) {
+			const struct history_view is =
+				history_present(s, history_present_of(s, at));
 
-			history_path_of(e->name, &present);
-			is = history_present(
-				s, history_present_name(s, history_path_name(&present)));
 			files_add(&f, &is.stat);
 		}
 	}
+	s->work += (f.n + h->entries.n) * WORK_OF_OBJECT;
 	if (f.n > 0) {
 		qsort(f.at, f.n, sizeof *f.at, compare_files);
 	}
@@ -170,7 +172,7 @@ enum status history_apply(struct state *s, const Wire__Command *cmd, uint64_t *r
 		return ST_TOO_OLD;
 	}
 	if (cmd->op_case == WIRE__COMMAND__OP_HISTORY_SET) {
-		return set(s, cmd->history_set, cmd->limited_by != 0);
+		return set(s, cmd);
 	}
 	if (cmd->op_case == WIRE__COMMAND__OP_HISTORY_ERASE) {
 		return erase(s, cmd->history_erase, ret_erased);

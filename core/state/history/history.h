@@ -4,7 +4,7 @@
  * An entry has what one path was before one command. A history has its entries in the order of the
  * log, and once more by path, in a tree of names. Clients have no histories.
  *
- * Always true (state_check() asserts it):
+ * True between two commands (state_check() asserts it):
  *   - the serials of a history's entries have no gap, and their times do not fall;
  *   - no entry is older than `since_us`, or newer than the clock;
  *   - each name but the root has an entry or a child;
@@ -34,6 +34,8 @@ struct history_name {
 	struct tally *children;      /* owned; by name */
 	struct tally tally;          /* in the parent's `children` */
 	struct history_ring entries; /* borrowed */
+	struct value *present;       /* borrowed: see history_present_of() */
+	uint64_t present_walk;
 	uint16_t path_len;
 	uint8_t len;
 	bool noted; /* the command being applied may change the path */
@@ -122,7 +124,7 @@ bool history_walk_next(
 	struct history_walk *w, struct core_name *ret_name, struct history_stat *ret_stat);
 
 /* NULL: neither the path nor any below it has an entry. */
-const struct history_name *history_name(const struct history *h, struct core_name path);
+struct history_name *history_name(const struct history *h, struct core_name path);
 bool history_name_is_within(const struct history_name *name, const struct history_name *top);
 /* The number of entries whose time, or whose serial, is at most this. */
 size_t history_ring_until(const struct history_ring *r, uint64_t time_us);

@@ -47,6 +47,7 @@ void history_touch(struct state *s, struct history_entry *e)
 	}
 	e->snap_mark = s->snap_mark;
 	history_path_of(e->name, &path);
+	s->work += WORK_OF_OBJECT + path.len / 2;
 	f = xcalloc(1, sizeof *f + path.len);
 	f->entry = *e;
 	f->entry.name = NULL;

@@ -3,7 +3,8 @@
  *
  *   table.c     histories, their entries and their limits
  *   names.c     paths, the tree of names, and rings of entries
- *   record.c    turns a command on values into entries
+ *   notes.c     notes what paths are before a command on values
+ *   record.c    turns these notes into entries
  *   commands.c  sets, ends and erases a history, and advances the clock
  *   set_backs.c remembers the times that the cluster's clock has passed twice
  *   pieces.c    keeps stored pieces for entries
@@ -34,6 +35,45 @@ struct history_note {
 	uint64_t version;            /* of the value before the command */
 };
 
+/* The entries of one command, while they are being made. Zeros: there is no such command. */
+struct recording {
+	enum recording_step {
+		RECORDING_RESTS,
+		RECORDING_NOTES, /* the command is not applied yet */
+		RECORDING_DESCRIBES,
+		RECORDING_APPENDS,
+		RECORDING_TRIMS,
+	} step;
+	struct history_note *notes; /* owned */
+	size_t n_notes, notes_cap;
+
+	/* notes.c */
+	unsigned n_parts, n_parts_done;
+	struct notes_cursor {
+		struct history *history;   /* borrowed, as are the others */
+		struct history_name *name; /* in a tree: the next one to note */
+		const struct value *value; /* the name in the tree, or of the value, that is next */
+	} cursor;
+	struct way_step {
+		const struct value *dir;
+	} * way; /* owned; scratch */
+	size_t way_cap;
+
+	/* record.c */
+	size_t at; /* the next note of the step */
+	Wire__Command__OpCase op;
+	bool expires, succeeded;
+	struct core_author author;
+	uint64_t moment_us; /* 0: it has none yet */
+};
+
+/* Has the command more paths than the history has entries? Then that cannot have the moment before
+ * the command. */
+static inline bool history_overflows(const struct history *h)
+{
+	return h->n_noted > h->setting.max_entries;
+}
+
 /* All releases must agree on it. Arbitrary: beyond it, the two oldest spans become one. */
 #define SET_BACKS_MAX 32u
 
@@ -51,9 +91,8 @@ struct histories {
 	struct set_backs set_backs;
 
 	/* These are not part of the state. */
-	uint64_t due_ms;            /* no entry is too old before this steady time */
-	struct history_note *notes; /* owned; only during a command */
-	size_t n_notes, notes_cap;
+	uint64_t due_ms; /* no entry is too old before this steady time */
+	struct recording recording;
 	struct history_entry *restored; /* borrowed: the last one of a snapshot so far */
 };
 
@@ -74,9 +113,8 @@ uint64_t history_entry_cost(const struct history_entry *e);
 void history_append(struct state *s, struct history *h, struct history_entry *e);
 /* Free an entry that is in no ring, and its name unless that has another use. */
 void history_entry_free(struct state *s, struct history_entry *e);
-/* Drop the oldest entries until the limits hold. */
-void history_trim(struct state *s, struct history *h);
-void history_drop_all(struct state *s, struct history *h);
+bool history_is_too_large(const struct history *h);
+void history_drop_oldest(struct state *s, struct history *h);
 /* Drop the entries that are older than their history keeps them. Call it before each command. */
 void histories_expire(struct state *s);
 /* Free up to `entries` entries, without hooks. Returns true when nothing is left. */
@@ -94,14 +132,26 @@ struct history_name *history_name_new(struct history_name *parent, struct core_n
 /* Find the name of a part in `dir`, or of a valid path, or add it. */
 struct history_name *history_name_get_in(struct history_name *dir, struct core_name part);
 struct history_name *history_name_get(struct history *h, struct core_name path);
+/* The name after `name` in a walk of `top` and all below it; NULL: there is none. */
+struct history_name *history_name_next_below(
+	const struct history_name *top, const struct history_name *name);
 /* Free the name and its parents as far as they have no use. The root stays. */
 void history_name_release(struct history_name *name);
 
-/* --- record.c ------------------------------------------------------------------------------- */
+/* --- notes.c, record.c: call these only if there are histories ------------------------------- */
 
-/* Call these two around each command on values, if there are histories. */
-void history_before(struct state *s, const Wire__Command *cmd);
-void history_after(struct state *s, const Wire__Command *cmd, enum status st);
+/* Call this before each command. false: the slice has ended; call it again in the next one. */
+bool history_before(struct state *s, const Wire__Command *cmd);
+/* A command on values has passed the checks of its sender, and has this result. */
+void history_carried_out(struct state *s, enum status st);
+/* Call this after each command. It may leave the state unfinished. */
+void history_after(struct state *s, const Wire__Command *cmd);
+/* Go on with an unfinished command until the slice ends; or until the command does. */
+void history_go_on(struct state *s);
+void history_finish(struct state *s);
+void recording_end(struct recording *r);
+/* The state is being freed: free the notes, without hooks. */
+void recording_abandon(struct state *s);
 
 /* --- commands.c ----------------------------------------------------------------------------- */
 
@@ -127,6 +177,8 @@ bool history_holds_piece(const struct state *s, const struct stored *what);
 
 /* The value or further name that has this path now; NULL: none. */
 struct value *history_present_name(const struct state *s, struct core_name path);
+/* The same for a name. The result is remembered until `s->walk` changes. */
+struct value *history_present_of(struct state *s, struct history_name *name);
 /* What a history shows of that name. Accepts NULL. */
 struct history_view history_present(const struct state *s, const struct value *name);
 

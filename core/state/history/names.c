@@ -176,9 +176,9 @@ struct history_name *history_name_new(struct history_name *parent, struct core_n
 	return name;
 }
 
-const struct history_name *history_name(const struct history *h, struct core_name path)
+struct history_name *history_name(const struct history *h, struct core_name path)
 {
-	const struct history_name *name = h->root;
+	struct history_name *name = h->root;
 
 	(void)history_next_part(&path); /* that of the root */
 	while (name != NULL && path.len > 0) {
@@ -215,6 +215,18 @@ void history_name_release(struct history_name *name)
 		free(name);
 		name = parent;
 	}
+}
+
+struct history_name *history_name_next_below(
+	const struct history_name *top, const struct history_name *name)
+{
+	const struct tally *next =
+		tally_after(name->children, (struct core_name){"", 0}, history_name_in_tally);
+
+	for (; next == NULL && name != top; name = name->parent) {
+		next = tally_next(&name->tally);
+	}
+	return next != NULL ? name_of(next) : NULL;
 }
 
 bool history_name_is_within(const struct history_name *name, const struct history_name *top)

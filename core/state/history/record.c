@@ -1,236 +1,23 @@
 /*
- * record.c - turns a command on values into entries.
+ * record.c - after a command on values, turns its notes (notes.c) into entries.
  *
- * Before the command, each kept path that it may change is noted with what it is. Afterwards, each
- * of these paths that differs gets an entry. So a refused command leaves none, and the code of the
- * commands knows nothing of histories.
+ * Each noted path that differs now gets an entry. So a refused command leaves none, and the code of
+ * the commands knows nothing of histories. The steps may take several turns, in which no other
+ * command is applied:
+ *
+ *   RESTS --> NOTES --command--> DESCRIBES --> APPENDS --> TRIMS --> RESTS
  */
 #include "core/state/history/internal.h"
 
 #include "core/state/author.h"
 #include "core/state/values/data.h"
 
-/* --- the present of paths ------------------------------------------------------------------- */
-
-/* The path that was looked up last. A move goes through its tree in order, so the next path is a
- * few steps away, however deep both are. */
-struct trail {
-	const struct history_name *name; /* NULL: the top of cache/ */
-	const struct value *found;       /* the last part of the path that exists */
-	size_t missing;                  /* the number of parts behind that */
-};
-
-static struct trail trail_at_top(const struct state *s)
+static enum history_change departure_of(const struct recording *r)
 {
-	return (struct trail){.found = value_find(s, CORE_CACHE_ROOT)};
-}
-
-static struct value *trail_enter(const struct state *s, struct trail *t, struct core_name part)
-{
-	struct value *v = t->missing == 0 ? value_child(s, t->found->file, part) : NULL;
-
-	t->found = v != NULL ? v : t->found;
-	t->missing += v == NULL;
-	return v;
-}
-
-/* Like history_present_name(). */
-static struct value *present_of(
-	const struct state *s, struct trail *t, const struct history_name *name)
-{
-	for (; t->name != NULL && t->name != name->parent; t->name = t->name->parent) {
-		if (t->missing > 0) {
-			t->missing--;
-		} else {
-			t->found = t->found->dir;
-		}
-	}
-	if (t->name != name->parent) {
-		struct history_path dir;
-
-		history_path_of(name->parent, &dir);
-		for (struct core_name rest = history_path_name(&dir); rest.len > 0;) {
-			(void)trail_enter(s, t, history_next_part(&rest));
-		}
-	}
-	t->name = name;
-	return trail_enter(s, t, (struct core_name){name->bytes, name->len});
-}
-
-/* --- before the command --------------------------------------------------------------------- */
-
-static void note(
-	struct state *s, struct history *h, struct history_name *name, struct value *present)
-{
-	struct histories *all = s->histories;
-	struct history_entry *e;
-	struct history_view was;
-
-	if (name->noted) {
-		return;
-	}
-	was = history_present(s, present);
-	name->noted = true;
-	h->n_noted++;
-	e = xcalloc(1, sizeof *e);
-	e->name = name;
-	e->was = was.stat;
-	e->data = was.data != NULL ? core_data_ref(was.data) : NULL;
-	history_hold_pieces(s, e);
-	GROW(all->notes, all->notes_cap, all->n_notes + 1);
-	all->notes[all->n_notes++] = (struct history_note){
-		h, e, present != NULL ? value_behind(s, present)->version : 0};
-}
-
-/* Then the history cannot have the moment before the command. */
-static bool overflows(const struct history *h)
-{
-	return h->n_noted > h->setting.max_entries;
-}
-
-/* Get the path of `name` in `dir`, and its history. NULL: the path is not kept. */
-static struct history *locate(const struct state *s, const struct value *dir, struct core_name name,
-	struct history_path *ret_path)
-{
-	struct core_name top = name;
-	struct history *h;
-	size_t at = 0;
-
-	if (dir == NULL || !dir->directory || !value_name_is_valid(name)) {
-		return NULL;
-	}
-	for (const struct value *d = dir; d->dir != NULL; d = d->dir) {
-		top = value_name(d);
-		at += top.len + 1;
-	}
-	h = history_find(s, top);
-	if (h == NULL || at > HISTORY_DIR_PATH_MAX + 1) {
-		return NULL;
-	}
-	ret_path->len = at + name.len;
-	memcpy(ret_path->bytes + at, name.bytes, name.len);
-	for (const struct value *d = dir; d->dir != NULL; d = d->dir) {
-		ret_path->bytes[at - 1] = '/';
-		at -= value_name(d).len + 1;
-		memcpy(ret_path->bytes + at, value_name(d).bytes, value_name(d).len);
-	}
-	return h;
-}
-
-/* Note the path of `name` in `dir`, and below it the paths that the tree `top` would have there.
- * `top` may be NULL. */
-static void note_place(
-	struct state *s, const struct value *dir, struct core_name name, const struct value *top)
-{
-	struct history_path path;
-	struct history *h = locate(s, dir, name, &path);
-	const struct value *v = top;
-	struct history_name *above = NULL; /* of the directory of `v`; NULL: `v` is `top` */
-	struct trail trail = trail_at_top(s);
-
-	while (h != NULL && !overflows(h)) {
-		struct history_name *at = above == NULL
-						  ? history_name_get(h, history_path_name(&path))
-						  : history_name_get_in(above, value_name(v));
-
-		note(s, h, at, present_of(s, &trail, at));
-		if (v != NULL && v->rare->children != NULL &&
-			history_path_enter(&path, value_name(v->rare->children))) {
-			v = v->rare->children;
-			above = at;
-			continue;
-		}
-		for (; v != top && v->dir_next == NULL; v = v->dir) {
-			history_path_leave(&path);
-			above = above->parent;
-		}
-		if (v == top) {
-			return;
-		}
-		v = v->dir_next;
-		history_path_leave(&path);
-		(void)history_path_enter(&path, value_name(v)); /* as for the name before */
-	}
-}
-
-/* Note all names of the value that `name` stands for. Accepts NULL. */
-static void note_names(struct state *s, struct value *name)
-{
-	const struct value *v = value_behind(s, name);
-
-	if (v == NULL || v->dir == NULL) {
-		return;
-	}
-	note_place(s, v->dir, value_name(v), NULL);
-	for (const struct value *f = v->rare->further; f != NULL; f = f->rare->further_next) {
-		note_place(s, f->dir, value_name(f), NULL);
-	}
-}
-
-static struct core_name name_of(ProtobufCBinaryData name)
-{
-	return (struct core_name){name.data, name.len};
-}
-
-static void note_rename(struct state *s, const Wire__ValueRename *w)
-{
-	struct value *from = value_child(s, w->from_dir, name_of(w->from));
-	struct value *to = value_child(s, w->to_dir, name_of(w->to));
-
-	if (from == NULL || from == to) {
-		return;
-	}
-	note_place(s, from->dir, value_name(from), from);
-	note_place(s, value_find(s, w->to_dir), name_of(w->to), from);
-	if (to != NULL && w->exchange) {
-		note_place(s, from->dir, value_name(from), to);
-		note_place(s, to->dir, value_name(to), to);
-	} else {
-		note_names(s, to);
-	}
-}
-
-void history_before(struct state *s, const Wire__Command *cmd)
-{
-	switch ((int)cmd->op_case) {
-	case WIRE__COMMAND__OP_VALUE_CREATE:
-		note_place(s, value_find(s, cmd->value_create->dir),
-			name_of(cmd->value_create->name), NULL);
-		break;
-	case WIRE__COMMAND__OP_VALUE_WRITE:
-		note_names(s, cmd->value_write->end ? value_find(s, cmd->value_write->file) : NULL);
-		break;
-	case WIRE__COMMAND__OP_VALUE_SET_ATTR:
-		note_names(s, value_find(s, cmd->value_set_attr->file));
-		break;
-	case WIRE__COMMAND__OP_VALUE_LINK:
-		note_names(s, value_find(s, cmd->value_link->file));
-		note_place(s, value_find(s, cmd->value_link->dir), name_of(cmd->value_link->name),
-			NULL);
-		break;
-	case WIRE__COMMAND__OP_VALUE_REMOVE:
-		note_names(s,
-			value_child(s, cmd->value_remove->dir, name_of(cmd->value_remove->name)));
-		break;
-	case WIRE__COMMAND__OP_VALUE_RENAME:
-		note_rename(s, cmd->value_rename);
-		break;
-	default:
-		UNREACHABLE();
-	}
-}
-
-/* --- after the command ---------------------------------------------------------------------- */
-
-static enum history_change departure_of(const Wire__Command *cmd)
-{
-	if (cmd->op_case == WIRE__COMMAND__OP_VALUE_RENAME) {
+	if (r->op == WIRE__COMMAND__OP_VALUE_RENAME) {
 		return HISTORY_MOVED_AWAY;
 	}
-	if (cmd->op_case == WIRE__COMMAND__OP_VALUE_REMOVE && cmd->value_remove->expired) {
-		return HISTORY_EXPIRED;
-	}
-	return HISTORY_REMOVED;
+	return r->expires ? HISTORY_EXPIRED : HISTORY_REMOVED;
 }
 
 /* Both have the same size. A piece in the store equals only itself. */
@@ -264,22 +51,23 @@ static bool have_same_bytes(const struct core_data *a, const struct core_data *b
 }
 
 /* HISTORY_CHANGES_: the path is as it was. */
-static enum history_change change_of(const struct state *s, const Wire__Command *cmd,
-	const struct history_note *n, const struct history_stat *is)
+static enum history_change change_of(
+	const struct state *s, const struct history_note *n, const struct history_stat *is)
 {
+	const struct recording *r = &s->histories->recording;
 	const struct history_stat *was = &n->entry->was;
 
 	if (is->type == HISTORY_NOTHING) {
-		return was->type != HISTORY_NOTHING ? departure_of(cmd) : HISTORY_CHANGES_;
+		return was->type != HISTORY_NOTHING ? departure_of(r) : HISTORY_CHANGES_;
 	}
 	if (was->type == HISTORY_NOTHING) {
-		return cmd->op_case == WIRE__COMMAND__OP_VALUE_RENAME ? HISTORY_MOVED_HERE
-								      : HISTORY_CREATED;
+		return r->op == WIRE__COMMAND__OP_VALUE_RENAME ? HISTORY_MOVED_HERE
+							       : HISTORY_CREATED;
 	}
 	if (was->file != is->file) {
 		return HISTORY_REPLACED;
 	}
-	if (cmd->op_case == WIRE__COMMAND__OP_VALUE_WRITE &&
+	if (r->op == WIRE__COMMAND__OP_VALUE_WRITE &&
 		(value_find(s, is->file)->version != n->version || was->size != is->size)) {
 		return HISTORY_WRITTEN;
 	}
@@ -288,7 +76,7 @@ static enum history_change change_of(const struct state *s, const Wire__Command 
 		return HISTORY_ATTRIBUTES;
 	}
 	/* The writer chooses the version and the mtime, so these prove nothing. */
-	if (cmd->op_case == WIRE__COMMAND__OP_VALUE_WRITE && is->type != HISTORY_DIRECTORY &&
+	if (r->op == WIRE__COMMAND__OP_VALUE_WRITE && is->type != HISTORY_DIRECTORY &&
 		!have_same_bytes(n->entry->data, value_find(s, is->file)->data)) {
 		return HISTORY_WRITTEN;
 	}
@@ -296,57 +84,135 @@ static enum history_change change_of(const struct state *s, const Wire__Command 
 }
 
 /* Fill in what has happened to the path. */
-static void describe(const struct state *s, const Wire__Command *cmd, const struct history_note *n,
-	struct trail *trail)
+static void describe(struct state *s, const struct history_note *n)
 {
 	struct history_entry *e = n->entry;
-	const struct history_stat is = history_present(s, present_of(s, trail, e->name)).stat;
+	const struct history_stat is = history_present(s, history_present_of(s, e->name)).stat;
 
-	e->change = change_of(s, cmd, n, &is);
+	e->change = change_of(s, n, &is);
 	e->type = is.type != HISTORY_NOTHING ? is.type : e->was.type;
 	e->size = is.type != HISTORY_NOTHING ? is.size : e->was.size;
 }
 
 /* All entries of a command have one moment, also in several histories. */
-static uint64_t moment_of(struct state *s, uint64_t *moment_us)
+static uint64_t moment_of(struct state *s)
 {
-	if (*moment_us == 0) {
-		*moment_us = history_next_moment(s);
+	struct recording *r = &s->histories->recording;
+
+	if (r->moment_us == 0) {
+		r->moment_us = history_next_moment(s);
 	}
-	return *moment_us;
+	return r->moment_us;
 }
 
-void history_after(struct state *s, const Wire__Command *cmd, enum status st)
+static void append(struct state *s, const struct history_note *n)
 {
-	struct histories *all = s->histories;
-	struct trail trail = trail_at_top(s);
-	uint64_t moment_us = 0;
-
-	for (size_t i = 0; i < all->n_notes; i++) { /* before names are freed */
-		describe(s, cmd, &all->notes[i], &trail);
+	n->entry->name->noted = false;
+	if (!history_overflows(n->of) && n->entry->change != HISTORY_CHANGES_) {
+		n->entry->time_us = moment_of(s);
+		n->entry->author = s->histories->recording.author;
+		history_append(s, n->of, n->entry);
+	} else {
+		history_entry_free(s, n->entry);
 	}
-	for (size_t i = 0; i < all->n_notes; i++) {
-		const struct history_note *n = &all->notes[i];
+}
 
-		n->entry->name->noted = false;
-		if (!overflows(n->of) && n->entry->change != HISTORY_CHANGES_) {
-			n->entry->time_us = moment_of(s, &moment_us);
-			n->entry->author = state_author(s);
-			history_append(s, n->of, n->entry);
-		} else {
-			history_entry_free(s, n->entry);
-		}
-	}
-	for (size_t i = 0; i < all->n_notes; i++) {
-		struct history *h = all->notes[i].of;
+/* Drop one entry that the history has no room for. false: there is none. */
+static bool trim(struct state *s, struct history *h)
+{
+	const bool restarts = history_overflows(h) && s->histories->recording.succeeded;
 
-		if (overflows(h) && st == ST_OK) {
-			history_drop_all(s, h);
-			h->setting.since_us = moment_of(s, &moment_us);
-		}
-		h->n_noted = 0;
-		history_trim(s, h);
+	if (restarts ? h->entries.n > 0 : history_is_too_large(h)) {
+		history_drop_oldest(s, h);
+		return true;
 	}
-	free(TAKE(all->notes));
-	all->n_notes = all->notes_cap = 0;
+	if (restarts) {
+		h->setting.since_us = moment_of(s);
+	}
+	h->n_noted = 0;
+	return false;
+}
+
+/* All notes are described before the first name is freed. */
+static void step(struct state *s)
+{
+	struct recording *r = &s->histories->recording;
+	const struct history_note *n = &r->notes[r->at];
+
+	if (r->step == RECORDING_TRIMS && trim(s, n->of)) {
+		return;
+	}
+	if (r->step == RECORDING_DESCRIBES) {
+		describe(s, n);
+	} else if (r->step == RECORDING_APPENDS) {
+		append(s, n);
+	}
+	s->work += r->step == RECORDING_TRIMS ? 1 : WORK_OF_OBJECT;
+	r->at = (r->at + 1) % r->n_notes;
+	if (r->at == 0 && r->step == RECORDING_TRIMS) {
+		recording_end(r);
+	} else if (r->at == 0) {
+		r->step++;
+	}
+}
+
+void history_carried_out(struct state *s, enum status st)
+{
+	struct recording *r = &s->histories->recording;
+
+	if (r->n_notes > 0) {
+		r->succeeded = st == ST_OK;
+		r->author = state_author(s);
+	}
+}
+
+void history_after(struct state *s, const Wire__Command *cmd)
+{
+	struct recording *r = &s->histories->recording;
+
+	if (r->step == RECORDING_NOTES) {
+		r->step = RECORDING_DESCRIBES;
+		r->op = cmd->op_case;
+		r->expires = r->op == WIRE__COMMAND__OP_VALUE_REMOVE && cmd->value_remove->expired;
+		s->walk++; /* the present has changed */
+		history_go_on(s);
+	}
+}
+
+void history_go_on(struct state *s)
+{
+	while (state_is_unfinished(s) && !state_slice_is_over(s)) {
+		step(s);
+	}
+}
+
+void history_finish(struct state *s)
+{
+	while (state_is_unfinished(s)) {
+		step(s);
+	}
+}
+
+void recording_end(struct recording *r)
+{
+	free(r->notes);
+	free(r->way);
+	*r = (struct recording){0};
+}
+
+/* A name that the cursor has made is the next one to be noted. */
+void recording_abandon(struct state *s)
+{
+	struct recording *r = &s->histories->recording;
+	const size_t first = r->step == RECORDING_APPENDS ? r->at : 0;
+
+	if (r->cursor.name != NULL) {
+		history_name_release(r->cursor.name);
+	}
+	for (size_t i = first; r->step != RECORDING_TRIMS && i < r->n_notes; i++) {
+		r->notes[i].entry->name->noted = false;
+		core_data_unref(TAKE(r->notes[i].entry->data));
+		history_entry_free(s, r->notes[i].entry);
+	}
+	recording_end(r);
 }

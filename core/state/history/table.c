@@ -63,7 +63,9 @@ static void history_free(struct state *s, struct history *h)
 
 void history_end(struct state *s, struct history *h)
 {
-	history_drop_all(s, h);
+	while (h->entries.n > 0) {
+		history_drop_oldest(s, h);
+	}
 	if (s->snap != NULL && s->snap->history.at == h) {
 		s->snap->history.at = h->hh.next;
 		s->snap->history.serial = 0;
@@ -124,12 +126,13 @@ void history_entry_free(struct state *s, struct history_entry *e)
 	free(e);
 }
 
-static void drop_oldest(struct state *s, struct history *h)
+void history_drop_oldest(struct state *s, struct history *h)
 {
 	struct history_entry *e = history_ring_shift(&h->entries);
 	const struct history_entry *of_name = history_ring_shift(&e->name->entries);
 
 	ASSERT(of_name == e);
+	s->work += WORK_OF_OBJECT;
 	history_touch(s, e);
 	h->setting.entries--;
 	h->setting.bytes -= history_entry_cost(e);
@@ -137,19 +140,10 @@ static void drop_oldest(struct state *s, struct history *h)
 	history_entry_free(s, e);
 }
 
-void history_trim(struct state *s, struct history *h)
+bool history_is_too_large(const struct history *h)
 {
-	while (h->setting.bytes > h->setting.max_bytes ||
-		h->setting.entries > h->setting.max_entries) {
-		drop_oldest(s, h);
-	}
-}
-
-void history_drop_all(struct state *s, struct history *h)
-{
-	while (h->entries.n > 0) {
-		drop_oldest(s, h);
-	}
+	return h->setting.bytes > h->setting.max_bytes ||
+	       h->setting.entries > h->setting.max_entries;
 }
 
 /* A client with limits could claim any time, and so empty the histories of others. All histories
@@ -170,7 +164,7 @@ void histories_expire(struct state *s)
 				s->histories->due_ms = MIN(s->histories->due_ms, due_ms);
 				break;
 			}
-			drop_oldest(s, h);
+			history_drop_oldest(s, h);
 			dropped++;
 		}
 	}
@@ -178,6 +172,9 @@ void histories_expire(struct state *s)
 
 bool histories_free_some(struct state *s, size_t entries)
 {
+	if (s->histories != NULL) {
+		recording_abandon(s);
+	}
 	for (; s->histories != NULL && entries > 0; entries--) {
 		struct history *h = s->histories->all;
 		struct history_entry *e;

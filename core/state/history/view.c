@@ -14,6 +14,27 @@ struct value *history_present_name(const struct state *s, struct core_name path)
 	return v;
 }
 
+struct value *history_present_of(struct state *s, struct history_name *name)
+{
+	struct history_name *way[HISTORY_PATH_MAX / 2 + 1];
+	struct value *v;
+	size_t n = 0;
+
+	for (; name != NULL && name->present_walk != s->walk; name = name->parent) {
+		way[n++] = name;
+	}
+	v = name != NULL ? name->present : value_find(s, CORE_CACHE_ROOT);
+	s->work += n * WORK_OF_OBJECT;
+	while (n-- > 0) {
+		v = v != NULL ? value_child(
+					s, v->file, (struct core_name){way[n]->bytes, way[n]->len})
+			      : NULL;
+		way[n]->present = v;
+		way[n]->present_walk = s->walk;
+	}
+	return v;
+}
+
 /* A value at the top has no history, even under the name of a kept directory. */
 struct history_view history_present(const struct state *s, const struct value *name)
 {

@@ -213,6 +213,7 @@ void claim_delete(struct claim *c)
 
 void claim_free(struct state *s, struct claim *c)
 {
+	s->work += WORK_OF_OBJECT;
 	claim_unlink(s, c);
 	DL_DELETE2(c->of->claims, c, session_prev, session_next);
 	c->of->n_claims--;

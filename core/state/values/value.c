@@ -57,6 +57,7 @@ static void advance_ctime(const struct state *s, struct value *v)
 /* Call when a name in `dir` is added, changed or removed. */
 static void dir_changed(struct state *s, struct value *dir)
 {
+	s->work += value_work(dir);
 	value_touch(s, dir);
 	dir->own_rare->same_ms = dir->mtime_ns == s->unix_ms * 1000000 ? dir->rare->same_ms + 1 : 0;
 	dir->mtime_ns = s->unix_ms * 1000000;
@@ -383,6 +384,7 @@ static void take_data(
 		v->rare->hidden != 0 ? CORE_CHANGE_SHOWN : CORE_CHANGE_WRITTEN;
 	const struct core_cache_attr was = value_attr(v);
 
+	s->work += value_work(v);
 	value_set_data(s, v, data);
 	v->version = cmd->version;
 	v->revision = cmd->revision;
@@ -517,12 +519,10 @@ enum status value_apply(
 	enum status st;
 
 	s->value_session = of->id;
-	if (s->histories == NULL) {
-		return carry_out(s, of, cmd, ret_file);
-	}
-	history_before(s, cmd);
 	st = carry_out(s, of, cmd, ret_file);
-	history_after(s, cmd, st);
+	if (s->histories != NULL) {
+		history_carried_out(s, st);
+	}
 	return st;
 }
 

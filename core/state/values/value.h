@@ -96,6 +96,13 @@ struct value_rare {
 	size_t n_children;
 	struct tally *child_names; /* the children once more */
 	struct value *listed;      /* borrowed: the child that a listing returned last, or NULL */
+	/* These let a walk up from many names visit each directory once. Not part of the state. */
+	struct kept_dir {
+		uint64_t walk;           /* the others are valid while this is state->walk */
+		struct history *history; /* borrowed, as is the name */
+		struct history_name *name;
+	} kept;
+	uint64_t woken; /* core/cache/op_watches.c */
 };
 
 /* Every machine has one for every name. What a listing reads comes first, in 64 bytes. */
@@ -160,6 +167,18 @@ struct value_change {
 static inline uint64_t value_version(const struct value *v)
 {
 	return MAX(v->version, v->place << VALUE_VERSION_SHIFT);
+}
+
+/* The name after `v` in a walk of `top` and all below it; NULL: there is none. */
+static inline const struct value *value_next_below(const struct value *top, const struct value *v)
+{
+	if (v->rare->children != NULL) {
+		return v->rare->children;
+	}
+	while (v != top && v->dir_next == NULL) {
+		v = v->dir;
+	}
+	return v != top ? v->dir_next : NULL;
 }
 
 #define VALUE_KEY_DIR_BYTES 8u

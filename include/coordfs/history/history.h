@@ -78,6 +78,7 @@ struct history_setting {
 struct history_user {
 	uint32_t uid;
 	bool privileged; /* need not be the owner */
+	uint64_t bearer; /* the token of the HTTP API, for its quota; 0: none */
 };
 
 /* The first part of a path, which names its history. */
@@ -172,7 +173,7 @@ struct core_history_op *core_history_ask(
  * are read; a limit of 0 stays as it is, or gets its default.
  *
  * ST_NOT_FOUND, ST_NOT_DIR  a new history needs an existing directory
- * ST_NO_SPACE               HISTORY_BYTES_TOTAL would be exceeded
+ * ST_NO_SPACE               HISTORY_BYTES_TOTAL, or the quota of a token, would be exceeded
  */
 struct core_history_op *core_history_set(struct core *c, const struct history_setting *to,
 	struct history_user user, core_history_fn *done, void *arg);

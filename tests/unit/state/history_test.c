@@ -45,8 +45,8 @@ static struct asked inquire(struct state_fixture *f, const char *path, struct hi
 	struct asked got = {.ask = q.ask};
 	struct wire_buf packed = {0};
 	Wire__HistoryQuestion w;
-	struct history_inquiry inquiry = {
-		f->state, .now_us = f->unix_ms * 1000 + 999, .question = &w, .answer = &packed};
+	struct history_inquiry inquiry = {f->state, .now_us = f->unix_ms * 1000 + 999,
+		.question = &w, .answer = &packed, .examined = &(size_t){0}};
 	Wire__HistoryAnswer *answer;
 
 	q.path = (struct core_name){path, strlen(path)};
@@ -274,6 +274,23 @@ static void each_moment_is_the_tree_of_that_time(void **state)
 		fixture_free(f);
 	}
 	assert_true(compared > 20000);
+}
+
+static void slices_lead_to_the_same_entries(void **state)
+{
+	for (uint64_t run = 1; run <= 40; run++) {
+		struct state_fixture *whole = fixture_new(NULL, 2), *sliced = fixture_new(NULL, 2);
+		uint64_t seeds[] = {run, run};
+
+		sliced->slice = 1 + 5 * run;
+		for (unsigned step = 1; step <= 600; step++) {
+			change_something(whole, &seeds[0]);
+			change_something(sliced, &seeds[1]);
+			assert_int_equal(state_digest(sliced->state), state_digest(whole->state));
+		}
+		fixture_free(whole);
+		fixture_free(sliced);
+	}
 }
 
 /* --- moments ---------------------------------------------------------------------------------- */
@@ -693,6 +710,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(each_moment_is_the_tree_of_that_time),
+		cmocka_unit_test(slices_lead_to_the_same_entries),
 		unit_test_with_state(a_late_write_does_not_change_a_moment_that_was_read),
 		unit_test_with_state(a_moment_that_is_not_there_is_an_error),
 		unit_test_with_state(

@@ -1,8 +1,8 @@
 /*
  * own_quota_test.c - a quota counts the bytes under the names that its token may write.
  */
+#include "tests/unit/state/history_fixture.h"
 #include "tests/unit/state/snapshot_state_fixture.h"
-#include "tests/unit/state/value_state_fixture.h"
 
 #include "core/state/access.h"
 
@@ -137,9 +137,64 @@ static void the_format_of_the_command_decides_what_counts(void **state)
 	assert_int_equal(push_with(f, r, WIRE_FORMAT_QUOTAS, "b-jobs"), ST_NO_SPACE);
 }
 
+#define MIB (UINT64_C(1) << 20)
+
+static enum status keep_as(struct state_fixture *f, const struct rights *r, uint32_t format,
+	const char *dir, uint64_t max_bytes)
+{
+	Wire__Command cmd = command_of(f, 1);
+	Wire__HistorySet w = WIRE__HISTORY_SET__INIT;
+	Wire__Bearer bearer = WIRE__BEARER__INIT;
+	struct rights_wire rights;
+	char name[] = "team";
+
+	w.dir = bytes_of(dir);
+	w.privileged = true;
+	w.keep_ms = 1000;
+	w.max_bytes = max_bytes;
+	bearer.name = name;
+	bearer.limits = rights_to_wire(r, &rights);
+	bearer.has_rules = true;
+	cmd.format = format;
+	cmd.bearer = &bearer;
+	cmd.op_case = WIRE__COMMAND__OP_HISTORY_SET;
+	cmd.history_set = &w;
+	apply(f, &cmd);
+	return f->status;
+}
+
+/* Checks V36. */
+static void the_limits_of_a_tokens_histories_together_stay_within_its_quota(void **state)
+{
+	static const char *const dirs[] = {"a1", "a2", "a3", "b"};
+	const uint32_t format = WIRE_FORMAT_HISTORY_QUOTAS;
+	struct rights *r = RULES("write:cache/a");
+	struct state_fixture *f = *state;
+
+	for (size_t i = 0; i < ARRAY_SIZE(dirs); i++) {
+		make_dir(f, dirs[i]);
+	}
+	KEEP(f, "b", .keep_ms = 1000);
+	r->quota = 10 * MIB;
+	assert_int_equal(keep_as(f, r, format, "a1", 10 * MIB + 1), ST_NO_SPACE);
+	assert_int_equal(keep_as(f, r, format, "a1", 4 * MIB), ST_OK);
+	assert_int_equal(keep_as(f, r, format, "a2", 0), ST_OK);
+	assert_int_equal(history_at(f, "a2")->setting.max_bytes, 6 * MIB);
+	assert_int_equal(keep_as(f, r, format, "a3", 0), ST_NO_SPACE);
+	assert_int_equal(keep_as(f, r, format, "a1", 4 * MIB + 1), ST_NO_SPACE);
+
+	/* An entry of an older log leads to the same state as it did. */
+	assert_int_equal(keep_as(f, r, WIRE_FORMAT_HISTORY, "a3", 0), ST_OK);
+	assert_int_equal(history_at(f, "a3")->setting.max_bytes, HISTORY_BYTES_DEFAULT);
+	assert_int_equal(keep_as(f, r, format, "a3", 0), ST_OK); /* it reserves no more */
+	assert_int_equal(keep_as(f, r, format, "a3", 20 * MIB), ST_OK);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		unit_test_with_state(
+			the_limits_of_a_tokens_histories_together_stay_within_its_quota),
 		unit_test_with_state(queues_count_under_rules_that_add_to_them),
 		unit_test_with_state(values_count_where_they_are_now),
 		unit_test_with_state(the_format_of_the_command_decides_what_counts),

@@ -22,6 +22,7 @@
 
 #include "include/coordfs/util.h"
 #include "core/state/state.h"
+#include "core/state/work.h"
 #include "tests/invariants/invariants.h"
 
 #define FIXTURE_NODES 8
@@ -58,6 +59,9 @@ struct state_fixture {
 	/* If set, every command is also appended here, length first, to be replayed. */
 	struct wire_buf *log;
 	bool unchecked; /* skip state_check(), in tests with large states */
+	/* If not 0, commands are applied in slices of so many steps. The others are of the last
+	 * one. */
+	uint64_t slice, n_slices, longest_slice;
 };
 
 /* --- events of the state machine ---------------------------------------------------------- */
@@ -140,13 +144,30 @@ static inline const struct state_hooks *hooks_of(struct state_fixture *f)
 
 /* --- commands ----------------------------------------------------------------------------- */
 
+static inline int apply_in_slices(struct state_fixture *f, const void *data, size_t len)
+{
+	int rc = -EINPROGRESS;
+
+	f->longest_slice = 0;
+	for (f->n_slices = 0; rc == -EINPROGRESS || state_is_unfinished(f->state); f->n_slices++) {
+		const uint64_t before = state_work(f->state);
+
+		state_begin_slice(f->state, f->slice);
+		rc = rc == -EINPROGRESS ? state_apply(f->state, f->index, data, len) : rc;
+		f->longest_slice = MAX(f->longest_slice, state_work(f->state) - before);
+	}
+	return rc;
+}
+
 static inline int apply_bytes(struct state_fixture *f, const void *data, size_t len)
 {
 	int rc;
 
 	f->answered = false;
 	f->events[0] = '\0';
-	rc = state_apply(f->state, ++f->index, data, len);
+	f->index++;
+	rc = f->slice != 0 ? apply_in_slices(f, data, len)
+			   : state_apply(f->state, f->index, data, len);
 	if (!f->unchecked) {
 		state_check(f->state);
 	}
