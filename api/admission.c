@@ -107,7 +107,8 @@ bool api_refuses_header(void *ctx, struct http_request *r)
 	struct api_user user;
 
 	/* A proxy hides whose answer it is. A request that is asked again has the header. */
-	if (route != NULL && route->role != ROLE_NONE && r != a->checks.checked) {
+	if (route != NULL && route->role != ROLE_NONE && r != a->checks.checked &&
+		!a->is_resuming) {
 		http_answer_header(r, "Coordfs-Node", FORMAT(24, "%" PRIu64, api_health(ctx).node));
 	}
 	if (!is_admitted(ctx, r, route)) {

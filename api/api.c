@@ -37,14 +37,10 @@ static void handle(struct api *a, struct http_request *r, const struct route *ro
 	}
 }
 
-/* httpd_events.request */
-static void on_request(void *ctx, struct http_request *r)
+static void serve(struct api *a, struct http_request *r)
 {
-	struct api *a = ctx;
 	const struct route *route = api_route(r);
 
-	a->request_ms = clock_boot_ms(); /* first: see supervisor_renewed() */
-	a->o.begin(a->o.ctx);
 	if (http_charged(r) == &a->checks.share || api_token_is_in_doubt(a, r)) {
 		api_await_check(a, r);
 		return;
@@ -64,6 +60,59 @@ static void on_request(void *ctx, struct http_request *r)
 		handle(a, r, route);
 	} else {
 		handle(a, r, route);
+	}
+}
+
+/* A request that waits for a later turn, as the handlers have used up the time of this one. */
+struct put_off {
+	struct api *api;              /* borrowed */
+	struct http_request *request; /* borrowed */
+	struct pace_job job;
+};
+
+static void resume(void *arg)
+{
+	CLEANUP(freep) struct put_off *p = arg;
+
+	p->api->is_resuming = true;
+	http_ask_again(p->request);
+	p->api->is_resuming = false;
+}
+
+static void on_client_gone(void *arg)
+{
+	CLEANUP(freep) struct put_off *p = arg;
+
+	pace_cancel(&p->api->handlers, &p->job);
+}
+
+/* Callers take turns. What concerns a grant does not wait behind the caller's other requests. */
+static void put_off(struct api *a, struct http_request *r)
+{
+	const struct http_share *share = http_charged(r);
+	struct put_off *p = xmalloc(sizeof *p);
+
+	*p = (struct put_off){a, r, {.fn = resume, .arg = p}};
+	http_wait(r, on_client_gone, p);
+	pace_run(&a->handlers, &p->job,
+		share != NULL && api_route(r)->of_grant ? (const void *)&share->requests : share);
+}
+
+/* httpd_events.request */
+static void on_request(void *ctx, struct http_request *r)
+{
+	struct api *a = ctx;
+	const uint64_t began_ns = uv_hrtime();
+
+	a->request_ms = clock_boot_ms(); /* first: see supervisor_renewed() */
+	a->o.begin(a->o.ctx);
+	if (a->is_resuming) {
+		serve(a, r);
+	} else if (pace_is_free(&a->handlers) || a->checks.checked) { /* that holds only now */
+		serve(a, r);
+		pace_charge(&a->handlers, uv_hrtime() - began_ns);
+	} else {
+		put_off(a, r);
 	}
 }
 

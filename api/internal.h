@@ -96,6 +96,8 @@ struct api {
 	/* Frees what a caller near its limit has no longer. The queues set it. */
 	void (*trim_share)(struct api *a, const struct api_share *of);
 	struct pace pace;                   /* of large reads, listings, and watchers */
+	struct pace handlers;               /* of all requests, by the time that they take */
+	bool is_resuming;                   /* the present request has waited there */
 	struct readout *readouts;           /* uthash; owned by their references */
 	struct api_supervisor *supervisors; /* owned, by their lock or message */
 	struct api_supervisor *supervisors_by_pid;
@@ -329,6 +331,7 @@ struct api_share {
 	char name[CORE_TOKEN_NAME_MAX + 1]; /* of a token, or "#UID" */
 	struct http_share http;
 	uint64_t has[API_LIMITS_];
+	uint64_t batched;             /* messages that the batches of its pops may still bring */
 	struct api_share_wait *waits; /* borrowed; utlist, oldest first */
 	UT_hash_handle hh;            /* api->shares */
 };

@@ -193,7 +193,8 @@ int api_open(uv_loop_t *loop, const struct api_options *o, struct api **ret_api,
 	a->needs_token = o->requires_token || o->files.tokens != NULL;
 	api_tokens_copy(a);
 	dues_init(&a->dues, loop);
-	a->pace = (struct pace){.dues = &a->dues, .begin = o->begin, .ctx = o->ctx};
+	a->pace = a->handlers =
+		(struct pace){.dues = &a->dues, .begin = o->begin, .ctx = o->ctx, .is_timed = true};
 	a->open_parts = 1;
 	rc = open_unix(a, err, err_size);
 	if (rc == 0) {

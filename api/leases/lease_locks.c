@@ -87,6 +87,32 @@ static void on_client_gone(void *arg)
 	acquiring_free(q);
 }
 
+struct search {
+	struct core_name name;
+	bool found;
+};
+
+static void compare_lock(void *arg, const struct core_lease_lock *lock)
+{
+	struct search *s = arg;
+
+	s->found = s->found || (lock->name.len == s->name.len &&
+				       memcmp(lock->name.bytes, s->name.bytes, s->name.len) == 0);
+}
+
+/* A request for a lock that the lease has already is only a repetition. */
+static bool has_room(struct api *a, const struct core_lease_ref *ref, struct core_name lock)
+{
+	struct search s = {lock};
+	struct core_lease l;
+
+	if (!core_lease_find(a->o.core, ref, &l) || l.n_locks < HOLDER_LOCKS_MAX) {
+		return true;
+	}
+	core_lease_locks(a->o.core, l.serial, compare_lock, &s);
+	return s.found;
+}
+
 void api_lease_acquire(struct api *a, struct http_request *r, const struct fields *f)
 {
 	struct core_lock_request request;
@@ -99,6 +125,10 @@ void api_lease_acquire(struct api *a, struct http_request *r, const struct field
 		return;
 	}
 	api_lease_ref(a, r, f, &ref);
+	if (!has_room(a, &ref, want.lock)) {
+		hold_refuse_too_many(r);
+		return;
+	}
 	request = (struct core_lock_request){.name = want.lock,
 		.shared = want.shared,
 		.wait = want.timeout_ms > 0,
@@ -133,6 +163,9 @@ void api_lease_acquire(struct api *a, struct http_request *r, const struct field
 /* A heartbeat round costs the cluster more than the requests do. So while renewals of different
  * leases come that often, those of such a period share one round. Arbitrary. */
 #define GATHER_MS 10u
+/* The answer for a lease with more locks is paced. Arbitrary. */
+#define UNPACED_LOCKS_MAX 64u
+#define LOCK_COST 256u /* in the unit of pace.h */
 
 struct renewing {
 	struct api *api;              /* borrowed */
@@ -140,6 +173,8 @@ struct renewing {
 	struct core_lease_op *op;     /* borrowed from the core; NULL: it waits for others */
 	struct due gathered;
 	struct core_lease_ref ref;
+	struct core_lease lease; /* as it was renewed */
+	struct pace_job answering;
 };
 
 struct listing {
@@ -167,31 +202,59 @@ static void list_lock(void *arg, const struct core_lease_lock *lock)
 	json_close(&l->json, '}');
 }
 
+static void answer_renewal(const struct renewing *q)
+{
+	const struct core_lease *l = &q->lease;
+	struct listing held = {api_begin(), UINT64_MAX};
+	const uint64_t left_ms = api_until_expiry(q->api, l->bearer, l->ttl_ms);
+
+	json_open(&held.json, "locks", '[');
+	core_lease_locks(q->api->o.core, l->serial, list_lock, &held);
+	json_close(&held.json, ']');
+	api_json_cluster_lease(q->api, &held.json, l, held.sure_ms);
+	api_json_id(&held.json, "serial", l->serial);
+	if (left_ms < l->ttl_ms) {
+		json_seconds(&held.json, "expires_in", left_ms);
+	}
+	if (held.revoked) {
+		json_bool(&held.json, "revoked", true);
+	}
+	api_answer(q->request, &held.json);
+}
+
+/* The lease may have ended while the answer waited. */
+static void on_paced(void *arg)
+{
+	CLEANUP(freep) struct renewing *q = arg;
+	struct core_lease now;
+
+	if (core_lease_find(q->api->o.core, &q->ref, &now) && now.serial == q->lease.serial) {
+		pace_charge(&q->api->pace, now.n_locks * LOCK_COST);
+		answer_renewal(q);
+	} else {
+		api_refuse_lease(q->request, ST_NOT_FOUND);
+	}
+}
+
 /* core_lease_fn */
 static void on_renewed(
 	void *arg, enum status st, const struct core_lease *l, const struct core_lease_lock *lock)
 {
 	struct renewing *q = arg;
 
-	if (st == ST_OK) {
-		struct listing held = {api_begin(), UINT64_MAX};
-		const uint64_t left_ms = api_until_expiry(q->api, l->bearer, l->ttl_ms);
-
-		json_open(&held.json, "locks", '[');
-		core_lease_locks(q->api->o.core, l->serial, list_lock, &held);
-		json_close(&held.json, ']');
-		api_json_cluster_lease(q->api, &held.json, l, held.sure_ms);
-		api_json_id(&held.json, "serial", l->serial);
-		if (left_ms < l->ttl_ms) {
-			json_seconds(&held.json, "expires_in", left_ms);
-		}
-		if (held.revoked) {
-			json_bool(&held.json, "revoked", true);
-		}
-		api_answer(q->request, &held.json);
-	} else {
+	q->op = NULL;
+	if (st != ST_OK) {
 		api_refuse_lease(q->request, st);
+		free(q);
+		return;
 	}
+	q->lease = *l;
+	if (l->n_locks > UNPACED_LOCKS_MAX) {
+		q->answering = (struct pace_job){.fn = on_paced, .arg = q};
+		pace_run(&q->api->pace, &q->answering, http_charged(q->request));
+		return;
+	}
+	answer_renewal(q);
 	free(q);
 }
 
@@ -239,6 +302,7 @@ static void on_renewer_gone(void *arg)
 
 	q->api->o.begin(q->api->o.ctx);
 	due_clear(&q->api->dues, &q->gathered);
+	pace_cancel(&q->api->pace, &q->answering);
 	if (q->op != NULL) {
 		core_lease_forget(q->api->o.core, q->op);
 	}

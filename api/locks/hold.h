@@ -44,6 +44,12 @@ struct api_client {
 	char id[];
 };
 
+/* Of one client or lease. A renewal lists all of them, and they end in one step. Arbitrary. */
+#define HOLDER_LOCKS_MAX 65536u
+
+/* Refuse a further lock of a client or lease that has so many. */
+void hold_refuse_too_many(struct http_request *r);
+
 struct acquire {
 	struct core_name lock;
 	struct core_name client;

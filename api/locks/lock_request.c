@@ -1,6 +1,7 @@
 /*
  * lock_request.c - reads and checks a request for a lock, be it of a client or of a lease.
  */
+#include <microhttpd.h>
 #include <stdio.h>
 
 #include "api/leases/leases.h"
@@ -88,4 +89,11 @@ bool places_may(struct api *a, struct http_request *r, const struct acquire *wan
 		}
 	}
 	return true;
+}
+
+void hold_refuse_too_many(struct http_request *r)
+{
+	api_refuse(r, MHD_HTTP_INSUFFICIENT_STORAGE, status_name(ST_NO_SPACE),
+		"one client_id or lease_id may hold or wait for 65536 locks: release some, or take "
+		"this lock with another id");
 }

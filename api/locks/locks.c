@@ -468,6 +468,7 @@ static void answer_again(struct http_request *r, struct hold *h, const struct ac
 
 void api_lock_acquire(struct api *a, struct http_request *r, const struct fields *f)
 {
+	const struct api_client *c;
 	struct acquire want;
 	struct hold *h;
 
@@ -484,6 +485,12 @@ void api_lock_acquire(struct api *a, struct http_request *r, const struct fields
 		return; /* the client may have another place already */
 	}
 	orphans_claim(a, want.client);
+	c = client_find(a, want.client);
+	if (c != NULL && HASH_COUNT(c->holds) >= HOLDER_LOCKS_MAX &&
+		TABLE_FIND_BYTES(hh, c->holds, want.lock.bytes, want.lock.len) == NULL) {
+		hold_refuse_too_many(r);
+		return;
+	}
 	if (want.max > 0) {
 		places_acquire(a, r, client_find(a, want.client), &want);
 		return;

@@ -96,7 +96,7 @@ static void look_for_results(struct results *r)
 	if (!r->base.api->o.is_client) { /* a client that asks for nothing hears of changes late */
 		queue_request_watch(&r->base);
 	}
-	r->base.look = core_queue_look(r->base.api->o.core, &r->listing, on_results, r);
+	queue_request_look(&r->base, &r->listing, on_results);
 }
 
 static void on_due(struct due *d)
@@ -174,7 +174,7 @@ static void begin_finished(struct queue_request *e, const struct core_queue_info
 		.start = CORE_LIST_LAST_DONE,
 		.count = CONTAINER_OF(e, struct finished, base)->count};
 
-	e->look = core_queue_look(e->api->o.core, &listing, on_finished, e);
+	queue_request_look(e, &listing, on_finished);
 }
 
 void api_queue_finished(struct api *a, struct http_request *r, const struct fields *f)

@@ -93,7 +93,7 @@ static void on_look(void *arg, enum status st)
 		queue_request_answer(e, &e->json);
 	} else {
 		core_look_end(e->api->o.core, e->look);
-		e->look = core_queue_look(e->api->o.core, &p->listing, on_look, p);
+		queue_request_look(e, &p->listing, on_look);
 	}
 }
 
@@ -104,7 +104,7 @@ static void begin_peek(struct queue_request *e, const struct core_queue_info *in
 	p->listing.queue = e->queue;
 	e->json = api_begin();
 	json_open(&e->json, "messages", '[');
-	e->look = core_queue_look(e->api->o.core, &p->listing, on_look, p);
+	queue_request_look(e, &p->listing, on_look);
 }
 
 void api_queue_peek(struct api *a, struct http_request *r, const struct fields *f)

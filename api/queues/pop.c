@@ -63,7 +63,7 @@ struct pop_request {
 	struct core_watch watches[CHOICE_QUEUES_MAX]; /* of the names; only while `due` is set */
 	struct api_share *share;                      /* borrowed: the request keeps it alive */
 	struct api_share_wait for_room;
-	size_t readers; /* counted in the share */
+	size_t readers, batched; /* counted in the share */
 	/* At most one of these is under way. */
 	struct core_queue_op *op;
 	struct choice *choice;
@@ -85,7 +85,8 @@ static void stop_asking(struct pop_request *p)
 {
 	clear_due(p);
 	api_share_add(p->share, API_READERS, -(int64_t)p->readers);
-	p->readers = 0;
+	p->share->batched -= p->batched;
+	p->readers = p->batched = 0;
 	if (p->for_room.prev != NULL) {
 		DL_DELETE(p->share->waits, &p->for_room);
 		p->for_room.prev = NULL;
@@ -489,10 +490,11 @@ static void on_messages(void *arg)
 	request_free(p);
 }
 
-/* choice_fn */
+/* choice_fn. The batches of a caller together ask for no more than it may have in flight. */
 static void on_chosen(void *arg, enum status st, struct core_pop *pop, uint64_t queue)
 {
 	struct pop_request *p = arg;
+	size_t room;
 
 	p->choice = NULL;
 	if (st == ST_BUSY) {
@@ -506,10 +508,12 @@ static void on_chosen(void *arg, enum status st, struct core_pop *pop, uint64_t 
 	clear_due(p);
 	p->pop = pop;
 	p->queue = queue;
-	if (p->count > 1 && room_in_flight(p) > 1) {
-		p->batch = core_pop_more(p->api->o.core, pop,
-			MIN((size_t)p->count, room_in_flight(p)) - 1, BATCH_BYTES_MAX, on_messages,
-			p);
+	room = room_in_flight(p) - MIN(p->share->batched, room_in_flight(p));
+	if (p->count > 1 && room > 1) {
+		p->batched = MIN((size_t)p->count, room) - 1;
+		p->share->batched += p->batched;
+		p->batch = core_pop_more(
+			p->api->o.core, pop, p->batched, BATCH_BYTES_MAX, on_messages, p);
 	}
 	if (p->batch == NULL) {
 		on_messages(p);

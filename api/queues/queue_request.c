@@ -15,6 +15,7 @@ void queue_request_free(struct queue_request *e)
 
 	due_clear(&e->api->dues, &e->due);
 	core_watch_end(&e->watch);
+	pace_cancel(&e->api->handlers, &e->reading);
 	wire_buf_fini(&e->json.text);
 	if (e->op != NULL) {
 		core_queue_forget(core, e->op);
@@ -83,6 +84,30 @@ void queue_request_begin(const struct queue_request *wanted, size_t size)
 	e->began_ms = uv_now(e->api->dues.loop);
 	http_wait(e->request, on_client_gone, e);
 	e->op = core_queue_catch_up(e->api->o.core, on_caught_up, e);
+}
+
+static void read_page(void *arg)
+{
+	struct queue_request *e = arg;
+
+	e->looked(e, e->look_status);
+}
+
+/* core_look_fn */
+static void on_look(void *arg, enum status st)
+{
+	struct queue_request *e = arg;
+
+	e->look_status = st;
+	e->reading = (struct pace_job){.fn = read_page, .arg = e};
+	pace_run(&e->api->handlers, &e->reading, http_charged(e->request));
+}
+
+void queue_request_look(
+	struct queue_request *e, const struct core_listing *listing, core_look_fn *done)
+{
+	e->looked = done;
+	e->look = core_queue_look(e->api->o.core, listing, on_look, e);
 }
 
 void queue_request_retry(struct queue_request *e, enum status st)

@@ -25,11 +25,17 @@ struct queue_request {
 	struct core_purge *purge;
 	struct due due;
 	struct core_watch watch;
+	core_look_fn *looked; /* these three: queue_request_look() */
+	enum status look_status;
+	struct pace_job reading;
 	struct json json; /* owned: an answer that is not complete yet */
 };
 
 /* Takes a copy of the `size` bytes of the struct that begins with `wanted`. */
 void queue_request_begin(const struct queue_request *wanted, size_t size);
+/* Set `look`. A page may be large, so `done`, which gets `e`, is paced. */
+void queue_request_look(
+	struct queue_request *e, const struct core_listing *listing, core_look_fn *done);
 /* The queue's owner has failed a request that only reads. After ST_TIMEOUT, begin again until
  * `timeo` is over, because the queue may get another owner. Otherwise refuse the request. */
 void queue_request_retry(struct queue_request *e, enum status st);

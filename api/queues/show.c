@@ -151,7 +151,7 @@ static void look_for_finished(struct show *s)
 		.count = 1};
 
 	core_look_end(e->api->o.core, e->look);
-	e->look = core_queue_look(e->api->o.core, &listing, on_ended, s);
+	queue_request_look(e, &listing, on_ended);
 }
 
 /* core_look_fn */
@@ -185,7 +185,7 @@ static void look_for_message(struct queue_request *e, const struct core_queue_in
 		.until = s->id,
 		.count = 1};
 
-	e->look = core_queue_look(e->api->o.core, &listing, on_message, s);
+	queue_request_look(e, &listing, on_message);
 }
 
 void api_queue_show(struct api *a, struct http_request *r, const struct fields *f)

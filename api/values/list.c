@@ -5,6 +5,9 @@
  * ends without a change catches up again: behind a proxy, a client cannot know that its node is cut
  * off. The version of a listing is a hash of the names and versions of all entries.
  *
+ * A listing that is too long for one turn takes several. Its version may then be that of no single
+ * moment, which at worst ends the next wait at once.
+ *
  * A client with a cursor gets the listing in pages, and then only what has changed since the first
  * page. If the core does not know that any more, the pages begin again.
  */
@@ -21,6 +24,9 @@
 #define ENTRIES_MAX 10000u /* in one answer, as in the reports */
 #define DEPTH_MAX CORE_CACHE_DEPTH_MAX
 #define ENTRY_COST 1024u /* in the unit of pace.h; measured */
+
+/* Of one page, or of one turn. It has room for ENTRIES_MAX entries with names of 1 KiB. */
+#define SLICE_COST (32u << 20)
 
 /* As text, it is these numbers with a dot behind each. */
 struct cursor {
@@ -44,6 +50,10 @@ struct listing {
 	struct core_cache_op *op; /* borrowed from the core, like the next; or NULL */
 	struct core_queue_op *catching_up;
 	struct pace_job job;
+	/* A listing without a cursor, between its turns. `op` watches the directory meanwhile. */
+	struct survey *survey; /* owned; NULL: none is under way */
+	bool has_changed;
+	uint64_t dir;
 };
 
 /* One pass over the directory. */
@@ -53,6 +63,13 @@ struct survey {
 	struct json json;
 	uint64_t total;
 	uint64_t hash;
+	uint64_t cost; /* in this turn */
+	struct level {
+		uint64_t dir;
+		uint64_t cursor;
+		size_t name_at;
+	} levels[DEPTH_MAX];
+	size_t depth;                               /* 0: the pass is over */
 	char name[DEPTH_MAX * (CORE_NAME_MAX + 1)]; /* of the entry, from the listed directory on */
 };
 
@@ -94,6 +111,12 @@ static bool may_have_details(const struct survey *s, struct core_name name)
 						    (struct core_name){key, len + name.len}));
 }
 
+static void charge(struct survey *s, uint64_t cost)
+{
+	s->cost += cost;
+	pace_charge(&s->listing->api->pace, cost);
+}
+
 static void add_details(struct survey *s, uint64_t file)
 {
 	struct core *core = s->listing->api->o.core;
@@ -124,7 +147,7 @@ static void add_details(struct survey *s, uint64_t file)
 	if (info.symlink && info.data != NULL) {
 		const size_t len = core_data_read(info.data, 0, text, sizeof text);
 
-		pace_charge(&s->listing->api->pace, len);
+		charge(s, len);
 		json_bytes(&s->json, "target", text, len);
 	}
 }
@@ -134,7 +157,7 @@ static void add(void *survey, const struct core_cache_entry *e)
 	const uint64_t version = e->directory ? e->file : e->version;
 	struct survey *s = survey;
 
-	pace_charge(&s->listing->api->pace, ENTRY_COST);
+	charge(s, ENTRY_COST + e->name.len);
 	s->hash += XXH3_64bits_withSeed(e->name.bytes, e->name.len, version);
 	if (s->total++ < ENTRIES_MAX) {
 		json_open(&s->json, NULL, '{');
@@ -149,24 +172,27 @@ static void add(void *survey, const struct core_cache_entry *e)
 				       : "value");
 		api_json_id(&s->json, "version", version);
 		if (s->listing->details && e->file != 0 && may_have_details(s, e->name)) {
-			pace_charge(&s->listing->api->pace, ENTRY_COST);
+			charge(s, ENTRY_COST);
 			add_details(s, e->file);
 		}
 		json_close(&s->json, '}');
 	}
 }
 
-/* List from the cursor on, and advance it. A page begins with the directories that it is in. */
+static void begin_pass(struct survey *s, const struct cursor *c)
+{
+	s->levels[0] = (struct level){.dir = c->dir, .cursor = c->depth > 0 ? c->after[0] : 0};
+	s->depth = 1;
+}
+
+/* List a slice, and advance the cursor. A page begins with the directories that it is in. */
 static void survey(const struct listing *l, struct cursor *c, struct survey *s)
 {
-	struct level {
-		uint64_t dir;
-		uint64_t cursor;
-		size_t name_at;
-	} levels[DEPTH_MAX] = {{.dir = c->dir, .cursor = c->depth > 0 ? c->after[0] : 0}};
-	size_t depth = 1;
+	struct level *levels = s->levels;
+	size_t depth = s->depth;
 
-	while (depth > 0 && !(l->has_cursor && s->total == ENTRIES_MAX)) {
+	s->cost = 0;
+	while (depth > 0 && s->cost < SLICE_COST && !(l->has_cursor && s->total == ENTRIES_MAX)) {
 		struct level *at = &levels[depth - 1];
 		struct core_cache_entry e;
 
@@ -190,6 +216,7 @@ static void survey(const struct listing *l, struct cursor *c, struct survey *s)
 			depth++;
 		}
 	}
+	s->depth = depth;
 	for (c->depth = 0; c->depth < depth; c->depth++) {
 		c->after[c->depth] = levels[c->depth].cursor - (c->depth + 1 < depth);
 	}
@@ -203,10 +230,9 @@ static void begin_entries(struct survey *s)
 	json_open(&s->json, "entries", '[');
 }
 
-/* Write the whole listing. false: the client has it. */
-static bool list_all(const struct listing *l, uint64_t dir, struct survey *s)
+/* End the whole listing. false: the client has it. */
+static bool end_all(const struct listing *l, struct survey *s)
 {
-	survey(l, &(struct cursor){.dir = dir}, s);
 	s->hash |= 1; /* 0 is the version of what does not exist */
 	json_close(&s->json, ']');
 	json_u64(&s->json, "total", s->total);
@@ -232,6 +258,7 @@ static bool list_next(struct listing *l, uint64_t dir, struct survey *s)
 	}
 	paged = reset || c->depth > 0;
 	if (paged) {
+		begin_pass(s, c);
 		survey(l, c, s);
 	}
 	len = (size_t)sprintf(text, "%" PRIu64 ".%" PRIu64 ".", dir, c->index);
@@ -290,28 +317,91 @@ static void add_own_access(const struct listing *l, uint64_t dir, struct json *j
 
 static void on_changed(void *arg, enum status st, uint64_t index);
 
+static void end_survey(struct listing *l)
+{
+	if (l->op != NULL) {
+		core_cache_forget(l->api->o.core, TAKE(l->op));
+	}
+	if (l->survey != NULL) {
+		wire_buf_fini(&l->survey->json.text);
+		free(TAKE(l->survey));
+	}
+}
+
+static void listing_free(struct listing *l)
+{
+	end_survey(l);
+	free(l);
+}
+
+static void watch(struct listing *l, uint64_t dir, uint64_t ms, core_cache_fn *changed)
+{
+	l->op = core_cache_watch_tree(l->api->o.core, dir, ms, changed, l);
+	api_watch_path(l->api, l->request, l->key, l->op);
+}
+
+/* core_cache_fn */
+static void on_changed_meanwhile(void *arg, enum status st, uint64_t index)
+{
+	struct listing *l = arg;
+
+	l->op = NULL;
+	l->has_changed = true;
+}
+
+/* false: the request was refused. */
+static bool begin_survey(struct listing *l)
+{
+	struct survey *s = l->survey = xmalloc(sizeof *s);
+
+	*s = (struct survey){.listing = l};
+	l->has_changed = false;
+	l->dir = find_dir(l, &s->path);
+	begin_entries(s);
+	begin_pass(s, &(struct cursor){.dir = l->dir});
+	return l->dir != 0;
+}
+
+/* Answer, unless the client has all of it and waits. */
+static void conclude(struct listing *l, bool is_new)
+{
+	const uint64_t now_ms = clock_boot_ms();
+
+	if (is_new || now_ms >= l->until_ms) {
+		add_own_access(l, l->dir, &l->survey->json);
+		api_answer(l->request, &l->survey->json);
+		listing_free(l);
+		return;
+	}
+	end_survey(l);
+	if (l->has_changed) {
+		pace_continue(&l->api->pace, &l->job, http_charged(l->request));
+	} else {
+		watch(l, l->dir, l->until_ms - now_ms, on_changed);
+	}
+}
+
 static void list(void *arg)
 {
 	struct listing *l = arg;
-	struct survey s = {.listing = l};
-	const uint64_t dir = find_dir(l, &s.path), now_ms = clock_boot_ms();
 
-	if (dir == 0) {
-		free(l);
+	if (l->survey == NULL && !begin_survey(l)) {
+		listing_free(l);
 		return;
 	}
-	begin_entries(&s);
-	if (!(l->has_cursor ? list_next(l, dir, &s) : list_all(l, dir, &s)) &&
-		now_ms < l->until_ms) {
-		wire_buf_fini(&s.json.text);
-		l->op = core_cache_watch_tree(
-			l->api->o.core, dir, l->until_ms - now_ms, on_changed, l);
-		api_watch_path(l->api, l->request, l->key, l->op);
+	if (l->has_cursor) {
+		conclude(l, list_next(l, l->dir, l->survey));
 		return;
 	}
-	add_own_access(l, dir, &s.json);
-	api_answer(l->request, &s.json);
-	free(l);
+	survey(l, &(struct cursor){0}, l->survey);
+	if (l->survey->depth == 0) {
+		conclude(l, end_all(l, l->survey));
+		return;
+	}
+	if (l->op == NULL && !l->has_changed) {
+		watch(l, l->dir, HOUR_MS, on_changed_meanwhile);
+	}
+	pace_continue(&l->api->pace, &l->job, http_charged(l->request));
 }
 
 /* core_queue_fn */
@@ -349,11 +439,9 @@ static void on_client_gone(void *arg)
 	l->api->o.begin(l->api->o.ctx);
 	if (l->catching_up != NULL) {
 		core_queue_forget(l->api->o.core, l->catching_up);
-	} else if (l->op != NULL) {
-		core_cache_forget(l->api->o.core, l->op);
 	}
 	pace_cancel(&l->api->pace, &l->job);
-	free(l);
+	listing_free(l);
 }
 
 static void begin_listing(struct api *a, struct http_request *r, const struct fields *f)

@@ -3,7 +3,6 @@
  */
 #include "api/values/pace.h"
 
-#include <stdbool.h>
 #include <uthash.h>
 #include <utlist.h>
 
@@ -46,8 +45,13 @@ void pace_cancel(struct pace *p, struct pace_job *job)
 
 static void run(struct pace *p, struct pace_job *job)
 {
+	const uint64_t spent = p->spent, began_ns = uv_hrtime();
+
 	pace_charge(p, PACE_JOB);
 	job->fn(job->arg);
+	if (p->is_timed) {
+		p->spent = MAX(p->spent, spent + (uv_hrtime() - began_ns));
+	}
 }
 
 /* Take the first job of the first caller, which then goes to the end. */
@@ -68,8 +72,12 @@ static void on_due(struct due *d)
 {
 	struct pace *p = CONTAINER_OF(d, struct pace, due);
 
-	p->spent = 0;
-	if (p->callers != NULL) {
+	p->spent =
+		MIN(p->spent - MIN(p->spent, PACE_TURN), (uint64_t)PACE_TURNS_OWED_MAX * PACE_TURN);
+	if (p->spent > 0) {
+		pace_charge(p, 0);
+	}
+	if (p->callers != NULL && has_budget(p)) {
 		p->begin(p->ctx);
 	}
 	while (p->callers != NULL && has_budget(p)) {
@@ -77,12 +85,25 @@ static void on_due(struct due *d)
 	}
 }
 
+bool pace_is_free(const struct pace *p)
+{
+	return p->callers == NULL && has_budget(p);
+}
+
+void pace_continue(struct pace *p, struct pace_job *job, const void *caller)
+{
+	const uintptr_t id = (uintptr_t)caller;
+
+	job->caller = TABLE_GET(p->callers, id, id);
+	DL_PREPEND(job->caller->jobs, job);
+}
+
 void pace_run(struct pace *p, struct pace_job *job, const void *caller)
 {
 	const uintptr_t id = (uintptr_t)caller;
 
 	ASSERT(job->caller == NULL);
-	if (p->callers == NULL && has_budget(p)) {
+	if (pace_is_free(p)) {
 		run(p, job);
 		return;
 	}

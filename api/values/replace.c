@@ -132,6 +132,8 @@ static void on_wanted(void *arg, enum status st, uint64_t file)
 
 void replace_begin(struct replacement *r)
 {
+	CORE_ACT_AS(r->core, &r->author); /* callers take turns at a costly value */
+
 	choose_temporary_name(r);
 	r->op = core_cache_want(r->core, r->dir, r->name, true, on_wanted, r);
 	core_cache_without_bytes(r->op);

@@ -66,7 +66,7 @@ struct value_op {
 	struct core_lease_ref *lease; /* owned; is to hold the value; or NULL */
 	struct core_data *seen;       /* owned; what was read */
 	struct readout *readout;      /* one reference: the answer with that; or NULL */
-	struct pace_job answering;
+	struct pace_job answering, walking;
 	bool watched; /* the read has waited for a change */
 	uint64_t file;
 	uint64_t version; /* of the value read or written */
@@ -96,6 +96,7 @@ static void value_free(struct value_op *v)
 	core_data_unref(v->seen);
 	readout_unref(v->readout);
 	pace_cancel(&v->api->pace, &v->answering);
+	pace_cancel(&v->api->handlers, &v->walking);
 	free(v->lease);
 	free(v);
 }
@@ -229,6 +230,11 @@ static void on_followed(void *arg, enum status st, uint64_t file)
 	}
 }
 
+static void walk_again(void *arg)
+{
+	walk(arg);
+}
+
 /* core_queue_fn */
 static void on_caught_up(void *arg, enum status st, uint64_t result)
 {
@@ -237,7 +243,8 @@ static void on_caught_up(void *arg, enum status st, uint64_t result)
 	v->catching_up = NULL;
 	v->caught_up = true;
 	if (st == ST_OK) {
-		walk(v);
+		v->walking = (struct pace_job){.fn = walk_again, .arg = v};
+		pace_run(&v->api->handlers, &v->walking, http_charged(v->request));
 	} else {
 		finish(v, st);
 	}
@@ -427,6 +434,8 @@ static bool add(struct value_op *v, const struct core_data *now)
 /* A write replaces all bytes, so it does not fetch the present ones: the store may lack them. */
 static void want_value(struct value_op *v, uint64_t dir, struct core_name name)
 {
+	CORE_ACT_AS(v->api->o.core, &v->author); /* callers take turns at a costly value */
+
 	v->op = core_cache_want(v->api->o.core, dir, name, v->what != VALUE_READ, on_there, v);
 	if (v->what == VALUE_WRITE) {
 		core_cache_without_bytes(v->op);

@@ -125,6 +125,30 @@ static void a_job_does_not_wait_for_all_those_of_another_caller(void **state)
 	assert_int_equal(f->runs, JOBS);
 }
 
+static void a_job_beyond_the_budget_leaves_the_next_turns_free(void **state)
+{
+	struct fixture *f = *state;
+	unsigned rounds = 0;
+
+	pace_charge(&f->pace, 5 * PACE_TURN);
+	ask(f, 0, 1, "a");
+	for (; f->runs == 0; rounds++) {
+		assert_false(pace_is_free(&f->pace));
+		(void)uv_run(&f->loop, UV_RUN_ONCE); /* it may run two timers */
+	}
+	assert_true(rounds >= 3);
+}
+
+static void an_unfinished_job_goes_on_before_the_others_of_its_caller(void **state)
+{
+	struct fixture *f = *state;
+
+	ask(f, 0, JOBS - 1, "a");
+	pace_continue(&f->pace, &f->jobs[JOBS - 1].job, "a");
+	assert_int_equal(uv_run(&f->loop, UV_RUN_DEFAULT), 0);
+	assert_int_equal(f->jobs[JOBS - 1].place, PER_TURN + 1);
+}
+
 static void a_cancelled_job_does_not_run(void **state)
 {
 	struct fixture *f = *state;
@@ -150,6 +174,8 @@ int main(void)
 		TEST(a_later_turn_has_a_whole_budget),
 		TEST(a_job_does_not_wait_for_all_those_of_another_caller),
 		TEST(a_cancelled_job_does_not_run),
+		TEST(a_job_beyond_the_budget_leaves_the_next_turns_free),
+		TEST(an_unfinished_job_goes_on_before_the_others_of_its_caller),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
