@@ -13,10 +13,13 @@
 #include "fs/base/status_errno.h"
 #include "fs/base/timeout.h"
 
+#define SLOW_NS UINT64_C(10000000) /* arbitrary: a small part of an election timeout */
+
 struct catch_up {
 	struct fs *fs;
 	struct catch_up *prev, *next;  /* fs->catch_ups */
 	struct core_queue_op *core_op; /* borrowed from the core */
+	uint64_t asked_ns;
 	struct interruption interruption;
 	struct timeout timeout;
 	catch_up_fn *answer;
@@ -37,17 +40,44 @@ static void reply(struct fs *fs, struct catch_up_call call, catch_up_fn *answer,
 	}
 }
 
-/* core_queue_fn */
-static void finish(void *arg, enum status st, uint64_t result)
+static void finish(struct catch_up *c, enum status st, uint64_t result)
 {
-	struct catch_up *c = arg;
-
 	DL_DELETE(c->fs->catch_ups, c);
 	fuse_req_interrupt_func(c->call.req, NULL, NULL); /* `answer` may keep the request */
 	interruption_end(&c->interruption);
 	timeout_end(c->fs, &c->timeout);
 	reply(c->fs, c->call, c->answer, st, result);
 	free(c);
+}
+
+static core_queue_fn caught_up;
+
+static void ask(struct catch_up *c)
+{
+	struct core *core = c->fs->o.core;
+
+	c->asked_ns = uv_hrtime();
+	c->core_op = c->call.needs_majority ? core_queue_catch_up(core, caught_up, c)
+					    : core_queue_catch_up_if_connected(core, caught_up, c);
+}
+
+/* A listing copies its whole directory. After a slow one, the others of the same round catch up
+ * again, which lets the node do other work in between. */
+static void caught_up(void *arg, enum status st, uint64_t result)
+{
+	struct catch_up *c = arg;
+	struct fs *fs = c->fs;
+	const uint64_t began_ns = uv_hrtime();
+	const bool lists = st == ST_OK && c->call.snapshot != NULL;
+
+	if (lists && c->asked_ns < fs->slow_listing_ns) {
+		ask(c);
+		return;
+	}
+	finish(c, st, result);
+	if (lists && uv_hrtime() - began_ns > SLOW_NS) {
+		fs->slow_listing_ns = uv_hrtime();
+	}
 }
 
 static void give_up(struct catch_up *c, enum status st)
@@ -85,8 +115,7 @@ void catch_up(struct fs *fs, const struct catch_up_call *call, catch_up_fn *answ
 	c->answer = answer;
 	c->call = *call;
 	c->call.name = size > 0 ? memcpy(c->name, call->name, size) : NULL;
-	c->core_op = call->needs_majority ? core_queue_catch_up(fs->o.core, finish, c)
-					  : core_queue_catch_up_if_connected(fs->o.core, finish, c);
+	ask(c);
 	DL_APPEND(fs->catch_ups, c);
 	interruption_begin(fs, call->req, &c->interruption, on_signal);
 	timeout_begin(fs, &c->timeout, c->call.req, on_overdue, c);

@@ -76,6 +76,7 @@ struct fs {
 
 	/* For the files of fs/ with these names. */
 	struct catch_up *catch_ups; /* utlist; owned */
+	uint64_t slow_listing_ns;   /* catch_up.c: when the last one has ended */
 	struct busy_poll busy_poll;
 	struct dues dues; /* the timers of requests, also for the folders */
 	struct notifier notifier;

@@ -30,6 +30,7 @@
 /* Requests read at one wake-up: enough to share one commit, few enough not to delay peers and disk.
  * Arbitrary. */
 #define BATCH 64
+#define BATCH_MS 10u /* or fewer, if they take so long */
 /* The same for fs_serve_closes(): more than wait at a time, and an end if new ones keep coming. */
 #define CLOSES_BATCH 256
 /* How often serve_batch() looks for a second request without a reason. Arbitrary. */
@@ -84,11 +85,12 @@ static bool serve_one(struct fs *fs, bool *ret_shares)
  * wake-up. */
 static void serve_batch(struct fs *fs)
 {
+	const uint64_t end_ms = uv_now(fs->loop) + BATCH_MS; /* each request updates the time */
 	bool probe = ++fs->wake_ups % PROBE_EVERY == 0;
 	bool shares = false;
 	int n = 0;
 
-	while (n < BATCH && serve_one(fs, &shares)) {
+	while (n < BATCH && uv_now(fs->loop) < end_ms && serve_one(fs, &shares)) {
 		n++;
 		if (!shares && !fs->busy && !probe) {
 			return;
