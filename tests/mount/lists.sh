@@ -19,7 +19,7 @@ WITHOUT_MOUNTS="cron no_mount api_leases api_tables api_waits coordctl_once coor
 RELEASE="clean_container containers debian_kernel default_container manual package whole_week
 	filesystems link_time newest_libfuse programs_npm publish site
 	delegation inotify_kills kill_steps supervisor upgrade_leased
-	api_crowd benchmarks cache_coherence many_waiters slow_link store_bulk
+	api_crowd benchmarks cache_coherence many_locks many_waiters slow_link store_bulk
 	store_cache store_queues store_more_replicas proxies_faults bad_server_near bad_server_far"
 
 # Neither among the short nor the long tests: it has a word of its own.
