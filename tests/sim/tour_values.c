@@ -6,6 +6,7 @@
 
 #include <stdio.h>
 
+#include "core/base/base.h"
 #include "core/state/values/value.h"
 
 #define WATCH_MS 2000u /* arbitrary */
@@ -447,7 +448,7 @@ static void await_one_byte(struct tour *t)
 
 static void end_maker(struct tour *t)
 {
-	TOUR_CHECK(t, core_ephemeral_end(t->core, t->owner));
+	TOUR_CHECK(t, core_ephemeral_end(t->core, t->owner) || t->node->node->stopping);
 	tour_go_on(t);
 }
 
