@@ -103,7 +103,7 @@ def write_large(c: Caller) -> None:
 
 def copy_large(c: Caller) -> None:
     with c.opened(c.app / "large") as source, c.opened(c.app / "copy", os.O_CREAT | os.O_WRONLY) as target:
-        os.copy_file_range(source, target, os.fstat(source).st_size)
+        os.copy_file_range(source, target, 1 << 20)
         os.fsync(target)
 
 
