@@ -31,7 +31,9 @@ def set_up(**settings):
 
 
 def purge():
-    subprocess.run([COORDCTL, "--socket", f"{CLUSTER}/node2/http.sock", "queue", "purge", CASE], check=True)
+    """The test would take a line of output for pause()."""
+    command = [COORDCTL, "--socket", f"{CLUSTER}/node2/http.sock", "queue", "purge", CASE]
+    subprocess.run(command, stdout=subprocess.DEVNULL, check=True)
 
 
 def worker(view="@ack", flags=0, node=1):
