@@ -133,7 +133,7 @@ static bool is_period(void *into, const char *value)
 #define ROW_LONG_TTL(help) {"ttl", 0, "TIME", help, AT(ttl_ms), RANGE_LONG_LEASE, .take = take_ttl}
 #define ROW_IF_VERSION \
 	{"if-version", 0, "VERSION", "exit with 3 unless the value has this version; 0: it is missing", AT(if_version), RANGE_ID}
-#define ROW_PAST {"at", 0, "WHEN", "read the history: as it was at this time, such as '2030-01-31 06:00'", AT(at)}
+#define ROW_PAST {"at", 0, "WHEN", "read the history: as it was at this time, such as '10m ago' or '2030-01-31 06:00'", AT(at)}
 #define ROW_PRINT_VERSION(help) {"print-version", 0, NULL, help, AT(print_version)}
 
 const struct cli_option commands_shared[] = {

@@ -10,13 +10,16 @@
 #include "include/coordfs/util.h"
 #include "core/input/scan.h"
 
-/* The decimals of a second follow "HH:MM:SS" or, in Unix seconds, the first digits. NULL: none. */
+/* The decimals of a second follow "HH:MM:SS", or end a text of Unix seconds. NULL: none. */
 static char *decimals_of(char *text)
 {
 	char *seconds = strchr(text, ':');
 
 	if (seconds == NULL) {
 		seconds = text + (text[0] == '@');
+		if (seconds[strspn(seconds, DIGITS ".")] != '\0') {
+			return NULL;
+		}
 	} else if ((seconds = strchr(seconds + 1, ':')) == NULL) {
 		return NULL;
 	} else {

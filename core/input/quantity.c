@@ -159,27 +159,34 @@ const char *scan_duration(const char *text, bool is_seconds, uint64_t *ret_ms)
 	return NULL;
 }
 
-static const char *read_duration(const struct quantity *q, const char *text, uint64_t *ret_ms)
+/* systemd takes a capital M for months, and people do for minutes. */
+const char *scan_long_duration(const char *text, bool is_seconds, uint64_t *ret_ms)
 {
-	const char *rest;
-	char plain[64];
+	const char *rest = text;
 	struct term t;
 
+	if (read_term(&rest, &t) && t.unit_len == 1 && t.unit[0] == 'M') {
+		return "is ambiguous: write 5m for minutes, or 5months";
+	}
+	return scan_duration(text, is_seconds, ret_ms);
+}
+
+static const char *read_duration(const struct quantity *q, const char *text, uint64_t *ret_ms)
+{
+	const bool is_seconds = q->type == QUANTITY_SECONDS;
+	char plain[64];
+
 	text += text[0] == '+';
-	rest = text;
 	/* Programs print seconds such as 1e-05 or 3E+1. */
-	if (q->type == QUANTITY_SECONDS && strpbrk(text, "eE") != NULL &&
-		strspn(text, DIGITS ".") > 0 && text[strspn(text, DIGITS ".eE+-")] == '\0') {
+	if (is_seconds && strpbrk(text, "eE") != NULL && strspn(text, DIGITS ".") > 0 &&
+		text[strspn(text, DIGITS ".eE+-")] == '\0') {
 		char *end;
 
 		(void)snprintf(plain, sizeof plain, "%.9f", strtod(text, &end));
 		text = *end == '\0' ? plain : text;
 	}
-	/* systemd takes a capital M for months, and people do for minutes. */
-	if (q->max >= MONTH_MS && read_term(&rest, &t) && t.unit_len == 1 && t.unit[0] == 'M') {
-		return "is ambiguous: write 5m for minutes, or 5months";
-	}
-	return scan_duration(text, q->type == QUANTITY_SECONDS, ret_ms);
+	return q->max >= MONTH_MS ? scan_long_duration(text, is_seconds, ret_ms)
+				  : scan_duration(text, is_seconds, ret_ms);
 }
 
 static const char *read_size(const char *text, uint64_t *ret_bytes)

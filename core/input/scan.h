@@ -14,6 +14,8 @@
 
 /* `is_seconds`: a number without a unit is seconds. */
 const char *scan_duration(const char *text, bool is_seconds, uint64_t *ret_ms);
+/* The same for a duration that may be months. */
+const char *scan_long_duration(const char *text, bool is_seconds, uint64_t *ret_ms);
 const char *scan_time(const char *text, const struct time_context *context, uint64_t *ret_unix_ms);
 /* scan_time() has read the text as `unix_ms`. If the text is a time of day without a date, this
  * gives the last moment at which the clock has shown that time, and otherwise `unix_ms`. */

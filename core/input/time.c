@@ -390,9 +390,24 @@ static const char *from_now(const char *rest, const struct time_context *c, uint
 	return NULL;
 }
 
+/* "10m ago", "1 hour ago". `len`: of the text before that word. */
+static const char *before_now(
+	const char *text, size_t len, const struct time_context *c, uint64_t *ret_unix_ms)
+{
+	CLEANUP(freep) char *duration = xstrdup(text);
+	const char *wrong;
+	uint64_t ms = 0;
+
+	duration[len] = '\0';
+	wrong = c->now_unix_ms != 0 ? scan_long_duration(duration, false, &ms) : SCAN_UNREADABLE;
+	*ret_unix_ms = ms <= c->now_unix_ms ? c->now_unix_ms - ms : UINT64_MAX;
+	return wrong;
+}
+
 const char *scan_time(const char *text, const struct time_context *context, uint64_t *ret_unix_ms)
 {
 	const char *number = text + (text[0] == '@');
+	const char *last_space = strrchr(text, ' ');
 	int64_t unix_ms = 0;
 	struct items t;
 
@@ -405,6 +420,9 @@ const char *scan_time(const char *text, const struct time_context *context, uint
 	}
 	if (scan_is(text, scan_word(text), "now")) {
 		return from_now(text + strlen("now"), context, ret_unix_ms);
+	}
+	if (last_space != NULL && strcasecmp(last_space, " ago") == 0) {
+		return before_now(text, (size_t)(last_space - text), context, ret_unix_ms);
 	}
 	t = read_items(text);
 	if (t.wrong == NULL) {

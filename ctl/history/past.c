@@ -8,20 +8,40 @@
 #include "ctl/http/cluster_time.h"
 #include "ctl/when.h"
 
-const char *past_moment(const char *at)
+static uint64_t parse_by_now(const char *option, const char *text)
 {
-	static struct moment_text moment;
 	struct quantity_error error;
 	uint64_t us = 0;
 
-	if (moment.text[0] != '\0') {
-		return moment.text;
-	}
 	if (!moment_parse(
-		    at, &(struct time_context){cluster_time_ms(), when_zone_at}, &us, &error)) {
-		ctl_usage("--at: '%s' %s", at, error.text);
+		    text, &(struct time_context){cluster_time_ms(), when_zone_at}, &us, &error)) {
+		ctl_usage("%s: '%s' %s", option, text, error.text);
 	}
-	moment = moment_print(us, 0);
+	return us;
+}
+
+/* A history has the cluster's times, so "10m ago" counts by the cluster's clock. */
+static uint64_t parse(const struct ctl *ctl, const char *option)
+{
+	CLEANUP(client_freep) struct client *c = NULL;
+	uint64_t us = 0;
+
+	if (moment_parse(ctl->at, &(struct time_context){0, when_zone_at}, &us, NULL)) {
+		return us;
+	}
+	(void)parse_by_now(option, ctl->at); /* only a valid time is worth a question to the node */
+	c = client_new(ctl->socket);
+	cluster_time_need(c);
+	return parse_by_now(option, ctl->at);
+}
+
+const char *past_moment(const struct ctl *ctl, const char *option)
+{
+	static struct moment_text moment;
+
+	if (moment.text[0] == '\0') {
+		moment = moment_print(parse(ctl, option), 0);
+	}
 	return moment.text;
 }
 

@@ -4,11 +4,12 @@
 #ifndef COORDFS_CTL_HISTORY_PAST_H
 #define COORDFS_CTL_HISTORY_PAST_H
 
+#include "ctl/ctl.h"
 #include "ctl/http/client.h"
 
-/* The value of --at, as the field "at" of a request. It stays the same in a process. Ends the
- * process if it is no time. */
-const char *past_moment(const char *at);
+/* `ctl->at`, the value of this option, as the field "at" of a request. It stays the same in a
+ * process. Ends the process if it is no time. */
+const char *past_moment(const struct ctl *ctl, const char *option);
 
 /* Get the next page of a directory at a moment into `page`, which is zeros before the first one.
  * `key` "": the kept directories. A refusal counts as the last page. false: there are no more. */

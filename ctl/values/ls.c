@@ -127,7 +127,7 @@ static int fetch_past(const struct ctl *ctl, struct client *c, struct directory 
 	CLEANUP(freep) char *key = joined(d->key, below);
 	CLEANUP(answer_fini) struct answer page = {0};
 
-	while (past_next_page(c, key, past_moment(ctl->at), &page)) {
+	while (past_next_page(c, key, past_moment(ctl, "--at"), &page)) {
 		add_page(d, page.json, below);
 	}
 	if (below[0] != '\0' && answer_says(&page, "forbidden")) {

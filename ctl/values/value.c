@@ -80,7 +80,7 @@ int ctl_get(const struct ctl *ctl)
 	}
 	if (ctl->at != NULL) {
 		return ask(ctl, ctl->socket, "/history/read",
-			body_add(body, "at", past_moment(ctl->at)));
+			body_add(body, "at", past_moment(ctl, "--at")));
 	}
 	(void)cJSON_AddTrueToObject(body, "follow");
 	return ask(ctl, ctl->socket, "/cache/read", body);

@@ -265,6 +265,23 @@ static void a_time_of_day_in_a_history_is_its_last_occurrence(void **state)
 	}
 }
 
+static void a_time_can_be_counted_back_from_now(void **state)
+{
+	uint64_t us;
+
+	be_at(BERLIN, JAN_31);
+	assert_moment("1 hour ago", JAN_31 - 3600);
+	assert_moment("10m ago", JAN_31 - 600);
+	assert_moment("2 days 1h30m AGO", JAN_31 - 2 * DAY_S - 5400);
+	assert_moment("0.03125d ago", JAN_31 - 2700);
+	assert_refused("10 ago", "lacks a unit");
+	assert_refused("5M ago", "ambiguous");
+	assert_refused(" ago", "not valid");
+	assert_refused("06:00 ago", "not valid");
+	assert_refused("100 years ago", "from 1970");
+	assert_false(moment_parse("10m ago", &(struct time_context){0}, &us, NULL));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -276,6 +293,7 @@ int main(void)
 		cmocka_unit_test(random_times_are_read_back_in_each_form),
 		cmocka_unit_test(random_times_of_day_are_the_next_that_the_clock_shows),
 		cmocka_unit_test(a_time_of_day_in_a_history_is_its_last_occurrence),
+		cmocka_unit_test(a_time_can_be_counted_back_from_now),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
