@@ -247,6 +247,22 @@ static void release_tree(void *tree)
 	cJSON_Delete(tree);
 }
 
+/* The names are those of rules, so a header can have them. */
+static void warn_of_misplaced(
+	struct http_request *r, const struct field_rule *rules, const struct fields *f)
+{
+	char message[128];
+
+	for (const struct field *member = f->field; member < f->field + f->n; member++) {
+		if (rules_misplaced(http_path(r), rules, member)) {
+			(void)snprintf(message, sizeof message,
+				"'%s' is a field of another route, and has no effect here",
+				member->name);
+			http_answer_header(r, API_HEADER_WARNING, message);
+		}
+	}
+}
+
 bool api_fields(struct api *a, struct http_request *r, struct fields *ret_fields)
 {
 	const struct field_rule *rules = route_fields_of(http_path(r));
@@ -274,6 +290,7 @@ bool api_fields(struct api *a, struct http_request *r, struct fields *ret_fields
 		api_refuse_field(r, "unknown_field", given, message);
 		return false;
 	}
+	warn_of_misplaced(r, rules, ret_fields);
 	wrong = rules_check(rules, ret_fields, now.known ? now.unix_ms : 0);
 	return wrong != NULL ? api_bad_field(r, ret_fields->wrong_field, wrong)
 			     : api_rules_allow_fields(a, r, ret_fields);

@@ -35,6 +35,34 @@ const struct field_rule *route_fields_of(const char *path)
 	return route->path != NULL && route->rules->name != NULL ? route->rules : NULL;
 }
 
+/* The first part of a path. The past of values belongs to the values. */
+static struct core_name family_of(const char *path)
+{
+	if (strncmp(path, "/history/", strlen("/history/")) == 0) {
+		path = "/cache/";
+	}
+	return (struct core_name){path, 1 + strcspn(path + 1, "/")};
+}
+
+bool route_fields_of_sibling(const char *path, const char *name)
+{
+	const struct core_name family = family_of(path);
+
+	for (const struct route_fields *route = route_fields; route->path != NULL; route++) {
+		const struct core_name other = family_of(route->path);
+
+		if (other.len != family.len || memcmp(other.bytes, family.bytes, family.len) != 0) {
+			continue;
+		}
+		for (const struct field_rule *rule = route->rules; rule->name != NULL; rule++) {
+			if (strcmp(rule->name, name) == 0) {
+				return true;
+			}
+		}
+	}
+	return false;
+}
+
 bool route_fields_have_list(const char *name)
 {
 	for (const struct route_fields *route = route_fields; route->path != NULL; route++) {

@@ -79,6 +79,12 @@ const struct field_rule *rules_misspelt(
 	return meant;
 }
 
+bool rules_misplaced(const char *path, const struct field_rule *rules, const struct field *member)
+{
+	return member->kind != FIELD_NULL && rule_of(rules, member->name) == NULL &&
+	       route_fields_of_sibling(path, member->name);
+}
+
 /* --- values ---------------------------------------------------------------------------- */
 
 /* The text of a field, or that of a JSON number in `room`. "": the field is something else, or a

@@ -49,6 +49,8 @@ extern const struct route_fields route_fields[];
 
 /* NULL: the path takes no fields. */
 const struct field_rule *route_fields_of(const char *path);
+/* Has a route with the same first part a field of this name? /history/ counts as /cache/. */
+bool route_fields_of_sibling(const char *path, const char *name);
 /* Does any route have a list of this name? */
 bool route_fields_have_list(const char *name);
 
@@ -57,6 +59,10 @@ bool route_fields_have_list(const char *name);
  * is meant. */
 const struct field_rule *rules_misspelt(
 	const struct field_rule *rules, const struct fields *f, const char **ret_given);
+
+/* Is this member no field of the route at `path`, but one of a sibling? Its sender then expects an
+ * effect that it does not have, unless it is null. */
+bool rules_misplaced(const char *path, const struct field_rule *rules, const struct field *member);
 
 /* Check each field that has a rule, and work out its value. Returns NULL, or a sentence in
  * `f->error`. `now_unix_ms`: for points in time; 0: unknown. */

@@ -187,7 +187,11 @@ void api_history_forget(struct api *a, struct http_request *r, const struct fiel
 {
 	struct history_call call, *c;
 
-	if (history_call_init(&call, a, r, f, answer_erased)) {
+	if (fields_get(f, "before") != NULL) { /* the caller wants to keep the later bytes */
+		api_refuse_field(r, "unknown_field", "before",
+			"there is no field 'before', so nothing was erased: this route erases all "
+			"former bytes of the key");
+	} else if (history_call_init(&call, a, r, f, answer_erased)) {
 		c = history_call_wait(&call);
 		c->op = core_history_ask(a->o.core,
 			&(struct history_question){HISTORY_ASK_CHANGES, c->user, c->key},

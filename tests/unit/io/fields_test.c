@@ -213,6 +213,29 @@ static void other_names_are_no_mistakes(void **state)
 		"{\"ip\":1,\"host\":1,\"comment\":1,\"\":1,\"_\":1,\"ü\":1}", "/queue/push", "");
 }
 
+static bool is_misplaced(const char *path, const char *json)
+{
+	struct fields f;
+	bool misplaced;
+
+	assert_null(read_body(&f, json));
+	misplaced = rules_misplaced(path, route_fields_of(path), &f.field[0]);
+	cJSON_Delete(f.tree);
+	return misplaced;
+}
+
+static void the_field_of_a_sibling_route_is_noticed(void **state)
+{
+	assert_true(is_misplaced("/cache/read", "{\"at\":1}"));
+	assert_true(is_misplaced("/cache/write", "{\"lease_id\":1}"));
+	assert_true(is_misplaced("/history/list", "{\"recursive\":true}"));
+	assert_true(is_misplaced("/queue/push", "{\"ttl\":1}"));
+	assert_false(is_misplaced("/cache/read", "{\"at\":null}"));
+	assert_false(is_misplaced("/cache/read", "{\"key\":1}"));
+	assert_false(is_misplaced("/cache/read", "{\"queue_name\":1}"));
+	assert_false(is_misplaced("/cache/read", "{\"comment\":1}"));
+}
+
 /* These routes were released without the fields that the names resemble. */
 static void a_later_field_makes_no_name_a_mistake(void **state)
 {
@@ -294,6 +317,7 @@ int main(void)
 		cmocka_unit_test(numbers_to_add_may_be_negative),
 		cmocka_unit_test(misspelt_names_are_found),
 		cmocka_unit_test(other_names_are_no_mistakes),
+		cmocka_unit_test(the_field_of_a_sibling_route_is_noticed),
 		cmocka_unit_test(a_later_field_makes_no_name_a_mistake),
 		cmocka_unit_test(a_result_may_be_a_number_or_a_boolean),
 		cmocka_unit_test(base64_goes_there_and_back),
