@@ -50,6 +50,7 @@ ctl_sources = files(
   'debug/redact.c',
   'history/history.c',
   'history/past.c',
+  'history/room.c',
   'http/answer.c',
   'http/client.c',
   'http/cluster_time.c',

@@ -412,6 +412,14 @@ static const struct problem_row rows[PROBLEMS_] = {
 		.cause = "programs have waited for 10 s (or `--worry-after`, if that is less) for "
 			 "a machine that has the value cached. Values in private directories are "
 			 "not named"},
+	[PROBLEM_HISTORY_SHORT] = {"history_short", "history", "directory", PROBLEM_WARNING,
+		SEEN_BY_ALL, "CoordfsHistoryShort", "5m", "it is shorter than its --keep",
+		"set the history again, with a larger --max-bytes or a shorter --keep. Or move "
+		"counters and large values out of the directory",
+		.cause = "a history has dropped entries for its size or their number since it was "
+			 "last set, and does not reach back as far as its `--keep`. Only servers "
+			 "report this",
+		.see = "reference/recovery.md#limits-of-a-history"},
 	[PROBLEM_QUEUE_STUCK] = {"queue_stuck", "queue", "queue", PROBLEM_CRITICAL, SEEN_BY_ALL,
 		"CoordfsQueueStuck", "5m", "nobody finishes its messages",
 		"start a worker. If workers hang, end them, or give the queue a timeout that is "

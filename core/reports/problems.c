@@ -22,6 +22,7 @@
 #include "core/reports/waiters.h"
 #include "core/state/access.h"
 #include "core/state/backlog/damage.h"
+#include "core/state/history/history.h"
 
 /* Queues, awaited locks and periodic jobs that are examined: there may be a million. */
 #define EXAMINED_MAX 20000u
@@ -770,6 +771,25 @@ static void find_stalls(const struct problems *p)
 	}
 }
 
+/* There are at most 1,024 histories. */
+static void find_histories(const struct problems *p)
+{
+	const struct node *n = p->node;
+
+	for (const struct history *h = state_histories(n->state); h != NULL; h = h->hh.next) {
+		const uint64_t since_ms = h->setting.since_us / 1000;
+
+		if (h->shortened && since_ms + h->setting.keep_ms > n->unix_ms) {
+			add(p,
+				(struct problem){
+					.what = PROBLEM_HISTORY_SHORT, .name = h->setting.dir},
+				"its limits have shortened it: it reaches back %s, and should keep "
+				"%s",
+				span_since(n, since_ms).text, span_of(h->setting.keep_ms).text);
+		}
+	}
+}
+
 /* --- periodic jobs ------------------------------------------------------------------------- */
 
 static bool holds_its_lock(const struct node *n, const struct value *record)
@@ -895,6 +915,7 @@ void problems_find(const struct node *n, bool with_keys, struct turns *ret_found
 	find_tokens(&p);
 	find_quotas(&p);
 	find_stalls(&p);
+	find_histories(&p);
 	find_queues(&p);
 	find_periodic_jobs(&p);
 	find_locks(&p);

@@ -7,6 +7,7 @@
 
 #include "include/coordfs/history/moment.h"
 #include "ctl/ctl.h"
+#include "ctl/history/room.h"
 #include "ctl/http/client.h"
 #include "ctl/table.h"
 #include "ctl/when.h"
@@ -29,14 +30,21 @@ static struct answer ask(struct client *c, const char *path, cJSON *body, const 
 
 /* --- tables ---------------------------------------------------------------------------- */
 
-/* A moment of an answer, in the user's zone. */
-static struct moment_text local(const cJSON *of, const char *field)
+static uint64_t moment_of(const cJSON *of, const char *field)
 {
 	uint64_t us = 0;
 
 	if (!moment_parse(ctl_text(of, field), &(struct time_context){0}, &us, NULL)) {
 		ctl_fail(CTL_FAILED, ANSWER_UNKNOWN);
 	}
+	return us;
+}
+
+/* A moment of an answer, in the user's zone. */
+static struct moment_text local(const cJSON *of, const char *field)
+{
+	const uint64_t us = moment_of(of, field);
+
 	return moment_print(us, when_zone_at((int64_t)(us / 1000000)).offset_s);
 }
 
@@ -82,6 +90,11 @@ static void add_author(struct table *t, const cJSON *author)
 {
 	const char *token = ctl_text(author, "token_name"), *host = ctl_text(author, "host");
 
+	if (ctl_is(author, "passed_on")) { /* the machine and its token have not made the change */
+		table_add(t, "unknown");
+		table_add(t, "unknown");
+		return;
+	}
 	if (cJSON_HasObjectItem(author, "uid")) {
 		add_user(t, ctl_number(author, "uid"));
 	} else if (token[0] != '\0') {
@@ -89,7 +102,7 @@ static void add_author(struct table *t, const cJSON *author)
 	} else {
 		table_add(t, "-");
 	}
-	if (host[0] != '\0' && !ctl_is(author, "passed_on")) {
+	if (host[0] != '\0') {
 		table_add_text(t, host);
 	} else {
 		table_add(t, "-");
@@ -129,12 +142,23 @@ static void print_histories(const cJSON *histories)
 	table_print(&t);
 }
 
+/* If the history has dropped a part of its oldest change, it lacks the moment before that. */
+static void add_before(struct table *t, const cJSON *row, const cJSON *history)
+{
+	if (moment_of(row, "before") >= moment_of(history, "since")) {
+		table_add(t, "%s", local(row, "before").text);
+	} else {
+		table_add(t, "-");
+	}
+}
+
 static void print_changes(const cJSON *changes, const cJSON *history)
 {
-	struct table t = {.columns = 6};
+	struct table t = {.columns = 7};
 	const cJSON *row;
 
-	add_heads(&t, (const char *[]){"TIME", "USER", "MACHINE", "CHANGE", "SIZE", "KEY"});
+	add_heads(
+		&t, (const char *[]){"TIME", "USER", "MACHINE", "CHANGE", "SIZE", "BEFORE", "KEY"});
 	cJSON_ArrayForEach(row, changes)
 	{
 		const bool is_directory = !cJSON_HasObjectItem(row, "size");
@@ -147,6 +171,7 @@ static void print_changes(const cJSON *changes, const cJSON *history)
 		} else {
 			table_add(&t, "%.0f", ctl_number(row, "size"));
 		}
+		add_before(&t, row, history);
 		add_key(&t, row, is_directory);
 	}
 	table_print(&t);
@@ -211,6 +236,9 @@ static int change(const struct ctl *ctl, struct client *c, const char *key)
 		(void)fputs(a.text, stdout);
 	} else if (ctl->forgets) {
 		(void)printf("former versions erased: %" PRIu64 "\n", answer_u64(&a, "erased"));
+	}
+	if (!ctl->forgets && ctl->keep_ms != 0) {
+		room_warn(c, key);
 	}
 	if (ctl->forgets && answer_u64(&a, "erased") == 0) {
 		CLEANUP(freep) char *shown = table_text(key, true);

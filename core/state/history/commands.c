@@ -78,6 +78,7 @@ static enum status set(struct state *s, const Wire__Command *cmd)
 		return ST_OK;
 	}
 	h->setting = to;
+	h->shortened = history_is_too_large(h);
 	while (history_is_too_large(h)) {
 		history_drop_oldest(s, h);
 	}

@@ -61,6 +61,7 @@ struct history {
 	struct history_name *root;      /* owned */
 	struct history_ring entries;    /* owned */
 	uint64_t next_serial;           /* from 1 */
+	bool shortened;                 /* a limit has cost it entries since it was last set */
 	size_t n_noted;                 /* beyond `max_entries`, paths are only counted */
 	UT_hash_handle hh;              /* by name; `hh.next` has the order of the log */
 };

@@ -13,6 +13,7 @@
 bool history_restore(struct state *s, const Wire__SnapHistory *w)
 {
 	struct history_setting setting;
+	struct history *h;
 
 	if (s->thin || w->setting == NULL) {
 		return false;
@@ -24,7 +25,9 @@ bool history_restore(struct state *s, const Wire__SnapHistory *w)
 		(s->histories != NULL && s->histories->clock_us != w->clock_us)) {
 		return false;
 	}
-	history_new(s, &setting)->next_serial = w->next_serial;
+	h = history_new(s, &setting);
+	h->next_serial = w->next_serial;
+	h->shortened = w->shortened;
 	s->histories->clock_us = w->clock_us;
 	return set_backs_restore(&s->histories->set_backs, w);
 }

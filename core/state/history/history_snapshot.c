@@ -31,6 +31,7 @@ void histories_put(struct state_snapshot *snap)
 
 		w.setting = history_setting_to_wire(&h->setting, &setting);
 		w.next_serial = h->next_serial;
+		w.shortened = h->shortened;
 		w.clock_us = snap->history.clock_us;
 		set_backs_to_wire(&s->histories->set_backs, &w);
 		snapshot_put(snap, SNAP_RECORD(HISTORY, history, &w), &snap->forced);

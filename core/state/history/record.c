@@ -122,6 +122,7 @@ static bool trim(struct state *s, struct history *h)
 {
 	const bool restarts = history_overflows(h) && s->histories->recording.succeeded;
 
+	h->shortened |= restarts || history_is_too_large(h);
 	if (restarts ? h->entries.n > 0 : history_is_too_large(h)) {
 		history_drop_oldest(s, h);
 		return true;

@@ -464,6 +464,13 @@ groups:
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: programs wait until this machine gives up a cached value"
           description: "Next step: wait if that machine is still sending the value. If it hangs, resume it, or stop its coordd."
+      - alert: CoordfsHistoryShort
+        expr: max without (instance, pod, node) (coordfs_problem{problem="history_short"})
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "directory {{ $labels.directory }}: it is shorter than its --keep"
+          description: "Next step: set the history again, with a larger --max-bytes or a shorter --keep. Or move counters and large values out of the directory."
       - alert: CoordfsQueueStuck
         expr: max without (instance, pod, node) (coordfs_problem{problem="queue_stuck"})
         for: 5m

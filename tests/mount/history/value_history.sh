@@ -7,6 +7,8 @@
 . "$SOURCE/tests/lib/api.sh"
 # shellcheck source=tests/lib/ctl.sh
 . "$SOURCE/tests/lib/ctl.sh"
+# shellcheck source=tests/lib/problems.sh
+. "$SOURCE/tests/lib/problems.sh"
 
 [ "$(id -u)" = 0 ] || skip_all "needs root, to be other users"
 cluster_up 3
@@ -244,8 +246,53 @@ a_change_of_attributes_does_not_take_over_a_write() {
 		# A client that stores the write of another machine cannot name its user.
 		jq -e --arg machine $machine '[.changes[] | select(.change == "written" and .size == 6) | .author] |
 			length == 1 and all(.uid == 4001 or ($machine == "c1" and .passed_on))' "$work/changes" || fail "$(cat "$work/changes")"
+		ctl history blame/$machine | grep -E "^\S+ +(4001 +\S+|unknown +unknown) +written +6 "
 	done
 	ctl history --keep 0 blame/
+}
+
+each_line_has_the_time_before_its_change() {
+	local before
+	keep lines --max-entries 3
+	ctl put lines/sub/x one
+	ctl put lines/sub/x two
+	before=$(TZ=IST-5:30 ctl history lines/ | awk 'NR == 2 { print $6 }')
+	expect_equal "one one" "$(ctl get --at "$before" lines/sub/x) $(cat "$(past c1 "$before" lines/sub/x)")" "the value before"
+	expect_equal two "$(ctl get --at '0s ago' lines/sub/x)" "the value a moment ago"
+	fails_with 'complete since' ctl ls --at '1 hour ago' lines
+	mv "$(value 1 lines/sub)" "$(value 1 lines.sub)" # two entries, of which the next changes leave one
+	mkdir "$(value 1 lines/a)" "$(value 1 lines/b)"
+	expect_equal "moved_away -" "$(ctl history lines/ | awk 'NR == 4 { print $4, $6 }')" "a change that is partly dropped"
+	ctl history --keep 0 lines/
+}
+
+a_history_that_is_too_small_is_a_warning() {
+	head -c 1100000 /dev/zero | ctl put small/large
+	ctl history --keep 1h --max-bytes 1M small/ 2>"$work/said"
+	grep 'small/ is larger than its history (--max-bytes 1M)' "$work/said"
+	does_not_report 2 history_short
+	ctl rm small/large
+	appears 2 history_short 'history small: its limits have shortened it'
+	mkdir "$(value 1 small/sub)"
+	ctl history --keep 1h --max-entries 2 small/ 2>"$work/said"
+	expect_failure grep warning "$work/said"
+	goes 2 history_short
+	ctl history --keep 1h --max-entries 1 small/ 2>"$work/said"
+	grep 'small/ is larger than its history (--max-entries 1)' "$work/said"
+	ctl history --keep 0 small/
+}
+
+a_moment_is_never_silently_ignored() {
+	local at
+	keep fields
+	ctl put fields/x old
+	at=$(moment fields)
+	ctl put fields/x new
+	api 1 /cache/read -D "$work/headers" -d "{\"key\":\"fields/x\",\"at\":\"$at\"}" | grep new
+	grep "^Coordfs-Warning: 'at' is a field of another route" "$work/headers"
+	api 1 /history/forget -d "{\"key\":\"fields/x\",\"before\":\"$at\"}" | grep 'nothing was erased'
+	expect_equal old "$(ctl get --at "$at" fields/x)" "the former value"
+	ctl history --keep 0 fields/
 }
 
 only_root_exceeds_the_default_limits() {
@@ -323,6 +370,7 @@ redis_keeps_former_bytes() {
 }
 
 run_cases \
+	a_history_that_is_too_small_is_a_warning \
 	a_removed_directory_is_copied_back \
 	the_undo_of_the_guide_works_in_a_full_history \
 	the_undo_of_the_guide_changes_only_what_differs \
@@ -333,6 +381,8 @@ run_cases \
 	only_the_owner_reads_the_past_and_a_secret_can_be_erased \
 	forgetting_covers_a_write_that_is_not_stored_yet \
 	a_change_of_attributes_does_not_take_over_a_write \
+	each_line_has_the_time_before_its_change \
+	a_moment_is_never_silently_ignored \
 	only_root_exceeds_the_default_limits \
 	a_large_directory_comes_in_pages \
 	a_history_survives_a_takeover_and_a_restart \

@@ -455,6 +455,29 @@ static void a_full_history_drops_only_its_own_oldest_entries(void **state)
 	assert_was(f, "app/x", first_us, "one");
 }
 
+static void a_history_knows_that_a_limit_has_shortened_it(void **state)
+{
+	struct state_fixture *f = *state;
+
+	(void)keep_app(f);
+	KEEP(f, "app", .keep_ms = HOUR_MS, .max_entries = 2);
+	write_at(f, "app/x", "two");
+	f->unix_ms += 2 * HOUR_MS;
+	write_at(f, "app/x", "three");
+	write_at(f, "app/x", "four");
+	assert_false(history_at(f, "app")->shortened);
+	write_at(f, "app/x", "five");
+	restart_at_once(f);
+	assert_true(history_at(f, "app")->shortened);
+	KEEP(f, "app", .keep_ms = HOUR_MS);
+	assert_false(history_at(f, "app")->shortened);
+	KEEP(f, "app", .keep_ms = HOUR_MS, .max_entries = 1);
+	assert_true(history_at(f, "app")->shortened);
+	KEEP(f, "app", .keep_ms = HOUR_MS);
+	rename_at(f, "app", "elsewhere", false); /* two paths, which it has no room for */
+	assert_true(history_at(f, "app")->shortened);
+}
+
 static void an_entry_stays_as_long_as_was_asked(void **state)
 {
 	struct state_fixture *f = *state;
@@ -719,6 +742,7 @@ int main(void)
 		unit_test_with_state(no_number_of_set_backs_makes_a_time_unambiguous_again),
 		cmocka_unit_test(moments_are_parsed_as_they_are_printed),
 		unit_test_with_state(a_full_history_drops_only_its_own_oldest_entries),
+		unit_test_with_state(a_history_knows_that_a_limit_has_shortened_it),
 		unit_test_with_state(an_entry_stays_as_long_as_was_asked),
 		unit_test_with_state(all_limits_together_have_a_limit),
 		unit_test_with_state(one_command_makes_or_drops_a_limited_number_of_entries),
