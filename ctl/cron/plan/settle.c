@@ -417,6 +417,26 @@ static void hold_by_origins(struct planner *p)
 	}
 }
 
+/* Which jobs of a rollback are paused is known only after the holds. */
+static void note_paused_starts(struct planner *p)
+{
+	struct cron_name_list start = {"none"}, paused = {""};
+	cJSON *version;
+
+	if (part(p, "reverted") == NULL) {
+		return;
+	}
+	CRON_EACH (job, part(p, "added")) {
+		cron_list_name(
+			planner_record(p, job->string)->paused ? &paused : &start, job->string);
+	}
+	if (paused.len > 0) {
+		version = cJSON_Duplicate(p->version.json, true);
+		cron_version_note_starts(version, &start, &paused);
+		planner_write_version(p, version);
+	}
+}
+
 static void note_revert(struct planner *p)
 {
 	const char *job = ctl_text(p->version.json, "reverted");
@@ -489,8 +509,8 @@ static void end_waits(struct planner *p)
 void cron_settle(struct planner *p)
 {
 	static void (*const stages[])(struct planner * p) = {end_waits, move_renamed, adopt_strays,
-		retire_gone, open_added, drop_unpaused_origins, hold_by_origins, note_revert,
-		finish};
+		retire_gone, open_added, drop_unpaused_origins, hold_by_origins, note_paused_starts,
+		note_revert, finish};
 
 	if (p->version.json == NULL) {
 		return;

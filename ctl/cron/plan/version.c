@@ -329,6 +329,36 @@ cJSON *cron_version_next(const struct cron_version *v, const struct cron_claim *
 
 /* --- rollbacks ------------------------------------------------------------------------- */
 
+#define STARTS "\nJobs that start: "
+
+/* Takes `text`. */
+static void set_rollback(cJSON *version, char *text)
+{
+	cJSON_DeleteItemFromObjectCaseSensitive(version, "rollback");
+	(void)body_add(version, "rollback", text);
+	free(text);
+}
+
+/* The jobs that go on with another name, command, schedule or variables. */
+static struct cron_name_list changed_jobs(const cJSON *next, const struct cron_version *v)
+{
+	struct cron_name_list list = {""};
+	char text[2 * CRON_KEY_BYTES];
+
+	CRON_EACH (job, cron_item(next, "jobs")) {
+		const char *former = ctl_text(cron_item(next, "predecessors"), job->string);
+		const cJSON *traits = cron_item(cron_item(v->json, "jobs"), job->string);
+
+		if (cron_version_has(v, former)) {
+			(void)snprintf(text, sizeof text, "%s (now %s)", former, job->string);
+			cron_list_name(&list, text);
+		} else if (traits != NULL && !cJSON_Compare(traits, job, true)) {
+			cron_list_name(&list, job->string);
+		}
+	}
+	return list;
+}
+
 /* A job that stops notifies, since any machine does that for it, and the older version may have no
  * CRON_NOTIFY. */
 void cron_version_note_rollback(
@@ -337,8 +367,10 @@ void cron_version_note_rollback(
 	const struct cron_job *job = crontab_notifying_job(tab);
 	const char *notifier =
 		job != NULL ? ctl_text(cron_item(next, "names"), job->is.name) : NULL;
+	const struct cron_name_list change = changed_jobs(next, v);
 	struct cron_name_list stop = {"none"}, start = {"none"};
-	CLEANUP(freep) char *text = NULL;
+	const char *changes = change.len > 0 ? ".\nJobs that change: " : "";
+	char *text = NULL;
 
 	for (size_t i = 0; i < v->jobs.n; i++) {
 		if (v->jobs.at[i].partner == NULL) {
@@ -349,9 +381,24 @@ void cron_version_note_rollback(
 	CRON_EACH (added, cron_item(next, "added")) {
 		cron_list_name(&start, added->string);
 	}
-	NEED_MEMORY(asprintf(&text, "the copy on %s.\nJobs that stop: %s.\nJobs that start: %s",
-			    host, stop.text, start.text) >= 0);
-	cJSON_DeleteItemFromObjectCaseSensitive(next, "rollback");
-	(void)body_add(next, "rollback", text);
+	if (change.len + stop.len + start.len == 0) {
+		changes = ".\nOnly settings such as '# grace:' change, or the order of lines";
+	}
+	NEED_MEMORY(asprintf(&text, "the copy on %s%s%s.\nJobs that stop: %s." STARTS "%s", host,
+			    changes, change.text, stop.text, start.text) >= 0);
+	set_rollback(next, text);
 	(void)body_add(next, "reverted", notifier);
+}
+
+void cron_version_note_starts(
+	cJSON *version, const struct cron_name_list *start, const struct cron_name_list *paused)
+{
+	const char *note = ctl_text(version, "rollback"), *end = strstr(note, STARTS);
+	char *text = NULL;
+
+	if (end != NULL) {
+		NEED_MEMORY(asprintf(&text, "%.*s" STARTS "%s.\nJobs that come back paused: %s",
+				    (int)(end - note), note, start->text, paused->text) >= 0);
+		set_rollback(version, text);
+	}
 }

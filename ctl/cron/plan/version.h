@@ -64,6 +64,9 @@ cJSON *cron_version_next(const struct cron_version *v, const struct cron_claim *
 /* Note in `next`, which follows `v`, that it is an earlier version, which `host` has. */
 void cron_version_note_rollback(
 	cJSON *next, const struct cron_version *v, const struct crontab *tab, const char *host);
+/* Name the jobs that start in that note, apart from those that come back paused. */
+void cron_version_note_starts(
+	cJSON *version, const struct cron_name_list *start, const struct cron_name_list *paused);
 void cron_version_add_gone(cJSON *version, const struct cron_line *line);
 
 #endif

@@ -364,6 +364,35 @@ static void a_return_to_an_earlier_version_is_notified(void **state)
 	}
 }
 
+static void a_rollback_names_the_jobs_that_change_or_are_paused(void **state)
+{
+	static const struct {
+		const char *newer, *text;
+	} edits[] = {
+		{A X(1) B Y,
+			"Jobs that change: shop/a.\nJobs that stop: none.\nJobs that start: none"},
+		{C X(0) B Y, "Jobs that change: shop/c (now shop/a).\nJobs that stop: none.\nJobs "
+			     "that start: none"},
+		{"# retries: 1\n" A X(0) B Y,
+			"Only settings such as '# grace:' change, or the order of lines.\nJobs "
+			"that stop: none.\nJobs that start: none"},
+		{"", "Jobs that stop: none.\nJobs that start: shop/b.\nJobs that come back paused: "
+		     "shop/a"},
+	};
+
+	for (size_t i = 0; i < ARRAY_SIZE(edits); i++) {
+		char text[256];
+
+		world_fini(&w);
+		w = world_new();
+		deploy_used(A X(0) B Y);
+		deploy(0, edits[i].newer);
+		deploy(0, A X(0) B Y);
+		(void)snprintf(text, sizeof text, "the copy on n0.\n%s", edits[i].text);
+		assert_rollback("shop/a", text);
+	}
+}
+
 /* Checks L24. */
 static void a_canary_is_notified_when_it_leaves_and_when_it_returns(void **state)
 {
@@ -685,6 +714,7 @@ int main(void)
 		NAMED(a_failure_is_taken_before_another_job_gets_its_record),
 		UNNAMED(a_job_and_its_crontab_can_get_their_names_at_once),
 		NAMED(a_return_to_an_earlier_version_is_notified),
+		NAMED(a_rollback_names_the_jobs_that_change_or_are_paused),
 		NAMED(a_canary_is_notified_when_it_leaves_and_when_it_returns),
 		NAMED(a_return_to_a_version_without_jobs_is_notified),
 		NAMED(a_copy_that_stays_outdated_is_an_obstacle),
