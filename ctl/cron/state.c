@@ -307,10 +307,11 @@ void cron_await(struct cron_state *s, const char *job, uint64_t token)
 	s->predecessor[0] = '\0';
 }
 
-/* A new name may stand for another command, which must not repeat the run of the old one. */
+/* In a crontab without a name, an edit of a command renames its job. Another command must not
+ * repeat the run of the old one. */
 static void limit_retry(struct cron_state *s, const char *name, const char *former)
 {
-	if (s->retry_at != 0 && strcmp(cron_short_name(name), cron_short_name(former)) != 0) {
+	if (s->retry_at != 0 && cron_short_name(name) == name && strcmp(name, former) != 0) {
 		give_up(s);
 	}
 }

@@ -47,9 +47,8 @@ a_job_is_renamed_twice_during_a_run_that_is_lost() {
 	done
 	wait_until 10 is_awaited cron.shop.first
 	ctl lock break cron.shop.first
-	wait_until 30 grep -x 'shop/third failed' told
+	wait_until 30 job_is shop/third '.last.result == "running"'
 	touch go
-	start third
 	wait_until 10 results_are third "lost done"
 }
 

@@ -445,18 +445,18 @@ static void only_equal_commands_are_paired_by_order(void **state)
 	}
 }
 
-static void a_retry_passes_on_only_under_the_same_name(void **state)
+static void a_retry_follows_a_rename_only_in_a_named_crontab(void **state)
 {
 	struct cron_job job = job_of("@daily", "UTC");
-	struct cron_state old = known(&job, MIDNIGHT - 1), same = {0}, other = {0};
+	struct cron_state old = known(&job, MIDNIGHT - 1), named = {0}, other = {0};
 
 	job.is.retries = 1;
 	assert_int_equal(begin(&old, MIDNIGHT, NULL), MIDNIGHT);
 	end(&old, &job, CRON_FAILED, MIDNIGHT);
-	cron_close(&old, "shop/a", &same);
-	cron_inherit(&same, "shop/a", &old, "a");
-	assert_int_equal(begin(&same, MIDNIGHT + 60, NULL), MIDNIGHT);
-	cron_inherit(&other, "shop/a", &old, "shop/b");
+	cron_close(&old, "shop/b", &named);
+	cron_inherit(&named, "shop/b", &old, "shop/a");
+	assert_int_equal(begin(&named, MIDNIGHT + 60, NULL), MIDNIGHT);
+	cron_inherit(&other, "b", &old, "a");
 	assert_int_equal(begin(&other, MIDNIGHT + 60, NULL), 0);
 	assert_string_equal(told(&other), "failed");
 }
@@ -753,7 +753,7 @@ int main(void)
 		cmocka_unit_test(a_name_that_comes_back_repeats_no_time),
 		cmocka_unit_test(a_rename_ends_the_run_of_a_dead_machine),
 		cmocka_unit_test(only_equal_commands_are_paired_by_order),
-		cmocka_unit_test(a_retry_passes_on_only_under_the_same_name),
+		cmocka_unit_test(a_retry_follows_a_rename_only_in_a_named_crontab),
 		cmocka_unit_test(an_edit_of_the_schedule_hides_no_time),
 		cmocka_unit_test(a_pause_hides_no_earlier_time),
 		cmocka_unit_test(each_time_has_one_run_or_is_in_a_gap),
