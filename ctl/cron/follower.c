@@ -44,16 +44,27 @@ static void post_copy(const struct cron_copy *copy, struct client *c, bool is_ru
 	cron_post(c, copy->name, CRON_COPY, text);
 }
 
+static void post_seen(const struct cron_service *v, struct client *c, bool is_running)
+{
+	CLEANUP(freep) char *text = cron_seen_text(cron_now(), is_running);
+
+	cron_post_for(c, v->copy, CRON_SEEN, text, CRON_KEEP_S);
+}
+
 void cron_sign_off(const struct cron_service *v)
 {
 	CLEANUP(client_freep) struct client *c = client_new(v->ctl->socket);
 	const struct cron_copy copy = copy_of(v);
 	CLEANUP(freep) char *post = NULL;
+	CLEANUP(answer_fini) struct answer status = {0};
 
 	if (cron_peek(c, v->copy, CRON_COPY, &post) == CRON_STORED) {
 		post_copy(&copy, c, false);
 		(void)cron_announce(c, v->copy); /* otherwise their next round finds the post */
 		cron_mark(c, v->copy, CRON_MARK_OUTDATED, "");
+	}
+	if (v->shared->unsent_ms == 0 && cluster_time_ask(c, &status)) {
+		post_seen(v, c, false);
 	}
 }
 
@@ -301,6 +312,7 @@ static uint64_t run_round(struct follower *f)
 	}
 	f->service->shared->unsent_ms = 0;
 	f->copy.unsent = 0;
+	post_seen(f->service, f->client, true);
 	start_reporter(f, &step);
 	is_stuck = !step.is_current || step.obstacle[0] != '\0';
 	f->view.is_first = false;

@@ -13,6 +13,7 @@
  *   COPY@lines      the version of a copy without a name; private
  *   @COPY           the list of its jobs, each with its schedule, zone and grace time
  *   COPY@copy       what the machine runs now (copies.h); private
+ *   COPY@seen       when its service has last had the cluster (copies.h); private
  *   MACHINE@current for the status: an outdated machine has seen the current version there
  *   JOB@unsent, …   marks of problems (include/coordfs/cron.h)
  *   @changes        is written after a record has changed other than by a run. So each
@@ -33,6 +34,7 @@
 #define CRON_LAST_ZONE "@zone"
 #define CRON_LINES "@lines"
 #define CRON_COPY "@copy"
+#define CRON_SEEN "@seen"
 #define CRON_CHANGES "@changes"
 /* The suffixes of all values of a job. The record is last, so that a repeated removal finds it. */
 #define CRON_JOB_SUFFIXES CRON_MARK_UNSENT, CRON_COMMAND_TEXT, CRON_OUTPUT, CRON_RUNS, ""

@@ -409,6 +409,13 @@ static void stop(struct scheduler *s)
 	while (s->follower.pid != 0) { /* it would post that the machine runs */
 		(void)sleep_until(s, ctl_now_ms() + LOOK_MS);
 	}
+	if (s->service.shared->unsent_ms != 0) {
+		(void)fprintf(stderr,
+			"coordctl: %s may not have reached the cluster. If it has new lines or "
+			"schedules, their times before the next start may be neither run nor "
+			"reported\n",
+			s->service.path);
+	}
 	if (s->service.ctl->socket != NULL && !s->service.shared->is_name_refused &&
 		is_silent_child(SIGN_OFF_MAX_S)) {
 		cron_sign_off(&s->service);

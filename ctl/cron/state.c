@@ -247,15 +247,6 @@ static void miss_since(struct cron_state *s, int64_t first, int64_t now)
 	widen(&s->skipped, (struct cron_gap){first, now + 1});
 }
 
-void cron_miss_earlier(struct cron_state *s, int64_t after)
-{
-	const int64_t first = next_after(s, after);
-
-	if (!s->paused && first != 0 && first <= s->from) {
-		miss_since(s, first, s->from);
-	}
-}
-
 void cron_retire(struct cron_state *s, int64_t now)
 {
 	if (s->requested) {

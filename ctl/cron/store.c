@@ -169,7 +169,8 @@ static const char *dir_mode_of(const char *name)
 	return cron_short_name(name) == name ? "1777" : "0755";
 }
 
-void cron_post(struct client *c, const char *name, const char *suffix, const char *text)
+void cron_post_for(
+	struct client *c, const char *name, const char *suffix, const char *text, int64_t ttl_s)
 {
 	cJSON *body = cron_body(name, suffix);
 	struct answer a;
@@ -177,11 +178,16 @@ void cron_post(struct client *c, const char *name, const char *suffix, const cha
 	if (text != NULL) {
 		(void)body_add(body_add(body, "value", text), "mode", RECORD_PRIVATE);
 		(void)body_add(body, "dir_mode", dir_mode_of(name));
-		(void)cJSON_AddNumberToObject(body, "ttl", CRON_POST_TTL_S);
+		(void)cJSON_AddNumberToObject(body, "ttl", (double)ttl_s);
 	}
 	a = CALL(c, text != NULL ? "/cache/write" : "/cache/remove", body, .is_idempotent = true,
 		.deadline_ms = call_in(RECORD_ASK_MAX_MS), .persist_until_ms = CALL_NEVER);
 	answer_fini(&a);
+}
+
+void cron_post(struct client *c, const char *name, const char *suffix, const char *text)
+{
+	cron_post_for(c, name, suffix, text, CRON_POST_TTL_S);
 }
 
 /* It has the form of a record, so that nodes summarise it. */

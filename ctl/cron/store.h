@@ -62,6 +62,9 @@ enum cron_stored cron_peek(struct client *c, const char *name, const char *suffi
 /* Write a private value that ends unless it is posted again. `text` NULL: remove it. The next post
  * makes up for a failure. */
 void cron_post(struct client *c, const char *name, const char *suffix, const char *text);
+/* The same, for another time than CRON_POST_TTL_S. */
+void cron_post_for(
+	struct client *c, const char *name, const char *suffix, const char *text, int64_t ttl_s);
 /* Post a mark with one line of detail; "": remove it. */
 void cron_mark(struct client *c, const char *name, const char *suffix, const char *detail);
 /* Remove the value only if it has this text. `ret_is_stale`: it has another. */

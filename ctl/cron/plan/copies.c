@@ -68,6 +68,15 @@ char *cron_post_text(const struct cron_copy *own, bool is_running)
 	return cJSON_PrintUnformatted(post);
 }
 
+char *cron_seen_text(int64_t now, bool is_running)
+{
+	CLEANUP(json_freep) cJSON *seen = cJSON_CreateObject();
+
+	(void)cJSON_AddNumberToObject(seen, "at", (double)now);
+	(void)cJSON_AddBoolToObject(seen, "running", is_running);
+	return cJSON_PrintUnformatted(seen);
+}
+
 /* A copy without a name is found by its list, and one with a name by its post. */
 static bool read_other(const struct planner *p, struct cron_other *o)
 {
@@ -107,6 +116,16 @@ bool cron_next_other(const struct planner *p, struct cron_other *o)
 				   : cron_first(planner_value(p, o->prefix, CRON_LISTING)->json);
 	} while (o->entry != NULL && !read_other(p, o));
 	return o->entry != NULL;
+}
+
+bool cron_is_posted(const struct planner *p)
+{
+	for (struct cron_other o = {p->own->tab->prefix}; cron_next_other(p, &o);) {
+		if (o.version != 0 && o.version == p->version.hash) {
+			return true;
+		}
+	}
+	return false;
 }
 
 static bool lists(const cJSON *list, const char *job)

@@ -4,6 +4,9 @@
  * Each machine posts COPY@copy: {"version", "running", "jobs"}, with a hash of each job. The post
  * is private, because a hash would confirm a guessed password, and ends soon after its machine.
  * Copies without a name count as one crontab if they have the same path.
+ *
+ * COPY@seen is {"at", "running"}, and outlasts an outage. The cluster has each edit that the
+ * machine has read before that time.
  */
 #ifndef COORDFS_CTL_CRON_COPIES_H
 #define COORDFS_CTL_CRON_COPIES_H
@@ -16,6 +19,8 @@ uint32_t cron_version_of(const struct crontab *tab);
 uint32_t cron_hash_of_line(const struct cron_copy *own, const struct cron_job *job);
 /* The text of the post. The caller frees it. */
 char *cron_post_text(const struct cron_copy *own, bool is_running);
+/* The same for COPY@seen. */
+char *cron_seen_text(int64_t now, bool is_running);
 
 /* Another copy in a directory. Initialise the first field, and the rest with zeros. */
 struct cron_other {
@@ -30,6 +35,8 @@ struct cron_other {
 
 /* Go to the next copy. false: there is none. */
 bool cron_next_other(const struct planner *p, struct cron_other *o);
+/* Has another machine posted the stored version, even if it has stopped since? */
+bool cron_is_posted(const struct planner *p);
 /* Are the keys of the list just the jobs of the stored version? */
 bool cron_lists_version(const struct planner *p, const cJSON *list);
 

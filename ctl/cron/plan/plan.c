@@ -54,20 +54,30 @@ static bool note_orphaned(const struct planner *p)
 	return since != 0 && p->view->now - since >= CRON_RESTART_S;
 }
 
-/* An edit is late if the cluster was away, or if the file is older than the restore. Otherwise the
- * age of the file says nothing: in an image, it is that of the build. */
-static struct cron_claim claim_of(const struct planner *p, bool is_edit)
+/* Since when may the file have waited for the cluster? Its age alone says nothing: in an image,
+ * that is the age of the build. So it counts only since the machine has last had the cluster, and
+ * not if the machine has left the crontab to others. 0: it has not waited. */
+static int64_t waiting_since(const struct planner *p)
 {
 	const struct cron_copy *own = p->own;
-	const int64_t now = p->view->now, restored = p->view->restored;
-	struct cron_claim claim = {own->tab, own->version, now, is_edit};
+	const cJSON *seen = planner_value(p, own->name, CRON_SEEN)->json;
+	const int64_t restored = p->view->restored;
+	const int64_t earliest = MAX(own->written, (int64_t)cron_number(cron_item(seen, "at")));
+	int64_t since = own->unsent;
 
-	if (restored != 0 && own->written <= restored && restored <= now) {
-		claim.since = own->written;
-	} else if (now - own->unsent > CRON_LATE_S) {
-		claim.since = own->unsent;
+	if (earliest <= restored && restored <= p->view->now) {
+		return earliest;
 	}
-	return claim;
+	if (seen != NULL && (ctl_is(seen, "running") || !cron_is_posted(p))) {
+		since = MIN(since, earliest);
+	}
+	return p->view->now - since > CRON_LATE_S ? since : 0;
+}
+
+static struct cron_claim claim_of(const struct planner *p, bool is_edit)
+{
+	return (struct cron_claim){
+		p->own->tab, p->own->version, p->view->now, is_edit, .since = waiting_since(p)};
 }
 
 /* --- a copy without a name ------------------------------------------------------------- */
@@ -370,24 +380,31 @@ static bool has_times_of(const struct cron_state *s, const struct cron_job *job)
 	       strcmp(s->zone, job->zone) == 0 && s->grace_s == (int64_t)(job->is.grace_ms / 1000);
 }
 
+/* From when on has the line its times? None falls between a line and the one that it follows, and a
+ * late edit has those of its wait. A turn runs or reports them like any that have passed. */
+static int64_t line_start(const struct planner *p, const struct cron_state *s, bool is_edited)
+{
+	const struct cron_version *v = &p->version;
+	const bool is_late = is_edited && v->since != 0 && s->from < v->at;
+
+	if (s->from == 0 || v->at == 0 || (cron_is_active(s) && !is_late)) {
+		return p->view->now;
+	}
+	return MIN(p->view->now, MAX(s->from, cron_version_start(v)));
+}
+
 static void enrol_line(struct planner *p, const char *name, const struct cron_job *job)
 {
 	const uint32_t line = p->is_named ? cron_times_of(p->own->tab, job) : 0;
 	struct cron_state s = *planner_record(p, name);
 	char message[CRON_KEY_BYTES] = "";
-	int64_t since = p->view->now;
-	const int64_t from = s.from;
 	bool is_edited, has_moved = false;
 
 	if (cron_may_reopen(p, name)) {
-		cron_reopen(&s, since);
+		cron_reopen(&s, p->view->now);
 	}
 	if (cron_has_left(&s, cron_hash(p->own->path))) {
 		return;
-	}
-	/* No time falls between a line and the one that it follows. */
-	if (!cron_is_active(&s) && s.from != 0 && p->version.at != 0) {
-		since = MIN(since, MAX(s.from, p->version.at));
 	}
 	is_edited = s.line != line || (has_new_times(p, job) && !has_times_of(&s, job) &&
 					      !planner_value(p, name, "")->has_edit);
@@ -396,12 +413,9 @@ static void enrol_line(struct planner *p, const char *name, const struct cron_jo
 	if (p->view->is_first && !planner_value(p, name, "")->has_edit) {
 		has_moved = cron_follow_zone(&s, p->view->now);
 	}
-	if (!cron_compare(&s, job, p->own->host, is_edited, since) && !has_moved) {
+	if (!cron_compare(&s, job, p->own->host, is_edited, line_start(p, &s, is_edited)) &&
+		!has_moved) {
 		return;
-	}
-	/* The times of a late edit are only reported: a lost cluster may have run them. */
-	if (p->version.since != 0 && from != 0 && from < p->version.at) {
-		cron_miss_earlier(&s, MAX(from, p->version.since));
 	}
 	if (strcmp(s.differs, p->own->host) == 0) {
 		(void)snprintf(message, sizeof message,

@@ -4,7 +4,7 @@
  *   version       the hash of the crontab
  *   versions      the latest hashes, the newest first
  *   serial, at    counts the versions; and when this one was stored
- *   since         when a machine got this edit, if an outage or a restore has come between
+ *   since         when a machine got this edit, if that has reached the cluster late
  *   names         the job of each line, in their order
  *   jobs          the traits of these jobs (pairing.h), in the same order
  *   gone          the jobs without a line, the oldest first: {"traits", "at", "left", "followed"}
@@ -40,6 +40,8 @@ struct cron_version {
 void cron_version_init(struct cron_version *ret_version, const cJSON *stored, const cJSON *list);
 void cron_version_fini(struct cron_version *v);
 bool cron_version_has(const struct cron_version *v, const char *job);
+/* From when on has a new line its times? 0: that is unknown. */
+int64_t cron_version_start(const struct cron_version *v);
 /* 0 for the newest hash, and more for older ones. CRON_VERSIONS_MAX: it is unknown. */
 int cron_version_age(const struct cron_version *v, uint32_t hash);
 

@@ -122,28 +122,35 @@ times_that_the_backup_lacks_are_told() {
 	wait_until 30 grep -x 'shop/added missed' told
 }
 
-# Checks L11.
+# Checks L11, L29.
 times_of_an_edit_in_an_outage_are_told() {
-	local -a jobs=('# name: moved' '@every 2s true' '# name: added' '@every 2s true')
-	local job
+	local -a jobs=('# name: moved' '# grace: 5s' '@every 2s true' '# name: added' '# grace: 5s' '@every 2s true')
+	local job every=3600
 	begin
 	write crontab CRONTAB_NAME=shop "$NOTIFY" '# name: moved' "$NEVER true"
 	sed s/=shop/=rebooted/ crontab >other
 	serve 1 && serve 2 other
 	wait_until 10 job_is shop/moved true
 	wait_until 10 job_is rebooted/moved true
+	wait_until 10 eval '[ "$(ctl ls -R | grep -c @seen)" = 2 ]'
 	mc stop 1 && mc stop 2
+	until (((EPOCHSECONDS + 14) % every < 4)); do # one time in the outage, and none for an hour after it
+		every=$((every + 1))
+	done
+	jobs+=('# name: once' "@every ${every}s touch ran\$MACHINE")
 	write crontab CRONTAB_NAME=shop "$NOTIFY" "${jobs[@]}"
-	stop 2
 	write other CRONTAB_NAME=rebooted "$NOTIFY" "${jobs[@]}"
-	serve 2 other
-	wait_until 10 grep 'has 2 jobs' said1
-	wait_until 10 grep 'has 2 jobs' said2
+	wait_until 10 grep 'has 3 jobs' said1
+	wait_until 10 grep 'has 3 jobs' said2
 	wait_until 20 has_passed $((EPOCHSECONDS + 16))
+	stop 2
+	grep 'other may not have reached the cluster' said2
+	serve 2 other
 	mc up
 	for job in {shop,rebooted}/{moved,added}; do
 		wait_until 30 grep -x "$job missed" told
 	done
+	wait_until 30 test -e ran1 -a -e ran2
 	stop 1 2
 }
 

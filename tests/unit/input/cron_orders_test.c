@@ -5,8 +5,8 @@
  * either machine at any moment. Between any two requests the other machine may act, and one machine
  * may crash. Each state is visited once.
  *
- * Further searches have a job that expires, machines that start from images, and an update of the
- * zone data.
+ * Further searches have a job that expires, machines that start from images, an edit in an outage,
+ * and an update of the zone data.
  *
  *   CRON_STORIES  how many of the stories are tried at most (default 7)
  */
@@ -413,7 +413,8 @@ static int deliver_notices(struct world *w)
 		const char *job = FORMAT(8, "shop/%c", name);
 		struct cron_state s = world_record(w, job);
 
-		expect(w, s.missed == 0, "no line has a time from before its deploy");
+		expect(w, s.missed == 0 && (s.next == 0 || s.next > w->now),
+			"no line has a time from before its deploy");
 		if (s.notices != 0) {
 			count += s.notices == CRON_NOTICE_REVERTED;
 			s.notices = 0;
@@ -487,6 +488,165 @@ static void no_order_of_images_is_silent_about_a_return_or_reports_a_past_time(v
 	deploy(&f, 0, 1);
 	visit_fleet(&f, DEPLOYS);
 	world_fini(&f.world);
+}
+
+/* --- outages --------------------------------------------------------------------------- */
+
+#define HOURS 2
+
+/* The first machine gets an edit that adds a line, and gives another one more times. A second
+ * machine may run the former version throughout. */
+struct outage {
+	struct world world;
+	const char *head; /* of the crontabs */
+	bool is_away;     /* the cluster */
+	bool has_signed_off;
+	int64_t written;  /* of the edited file; 0: the machine has the former one */
+	int64_t earliest; /* the edit has no time before this */
+	int64_t latest;   /* and all times after this; 0: no service has read it */
+};
+
+enum mishap {
+	HOUR_PASSES,
+	CLUSTER_GOES_OR_RETURNS,
+	FILE_IS_EDITED,
+	IMAGE_STARTS, /* the service is killed, if it runs */
+	SERVICE_STOPS_OR_STARTS,
+	SERVICE_IS_KILLED,
+	MISHAP_KINDS
+};
+
+static const char *crontab_in(const struct outage *o)
+{
+	static char text[128];
+
+	(void)snprintf(text, sizeof text, "%s" A "%s", o->head,
+		o->written != 0 ? "@every 1h y\n" B X(1) : "0 0 30 2 * y\n");
+	return text;
+}
+
+static void start_service(struct outage *o)
+{
+	struct world *w = &o->world;
+
+	world_boot(w, 0, crontab_in(o), o->written);
+	/* For the cluster, a machine that has signed off is down, and the other stands in. */
+	if (o->has_signed_off && w->machines[1].tab != NULL) {
+		o->earliest = o->latest = w->now;
+	}
+	if (o->written != 0 && o->latest == 0) {
+		o->latest = w->now;
+	}
+}
+
+/* false: it cannot happen. */
+static bool befall(struct outage *o, enum mishap mishap)
+{
+	struct world *w = &o->world;
+	const bool runs = w->machines[0].tab != NULL;
+
+	if (mishap == HOUR_PASSES) {
+		w->now += HOUR;
+		return w->now <= START + HOURS * HOUR;
+	}
+	if (mishap == CLUSTER_GOES_OR_RETURNS) {
+		o->is_away = !o->is_away;
+	} else if (mishap == FILE_IS_EDITED || mishap == IMAGE_STARTS) {
+		if (o->written != 0) {
+			return false;
+		}
+		o->written = mishap == IMAGE_STARTS ? START - DAY : w->now;
+		o->earliest = MAX(o->earliest, o->written);
+		if (runs || mishap == IMAGE_STARTS) {
+			start_service(o);
+		}
+	} else if (!runs) {
+		start_service(o);
+		return mishap == SERVICE_STOPS_OR_STARTS;
+	} else if (mishap == SERVICE_IS_KILLED || o->is_away) {
+		w->machines[0].tab = NULL;
+	} else {
+		world_stop(w, 0);
+		o->has_signed_off = true;
+	}
+	return true;
+}
+
+/* No turn has been taken, so the next time of a line is its first. */
+static void check_first_times(const struct outage *o)
+{
+	for (size_t line = 0; line < 2; line++) {
+		const struct world *w = &o->world;
+		const struct cron_state s = world_record(w, world_job(w, 0, line));
+
+		expect(w, s.next > o->earliest, "no line has a time from before its deploy");
+		expect(w, s.next <= o->latest + HOUR, "each time since the edit waits for a turn");
+	}
+}
+
+static bool is_new_outage(struct search *s, const struct outage *o)
+{
+	const struct machine *m = &o->world.machines[0];
+	const int64_t facts[] = {o->world.now, o->is_away, o->has_signed_off, o->written,
+		o->earliest, o->latest, m->tab != NULL, m->unsent};
+	const uint64_t hash =
+		XXH64(facts, sizeof facts, hash_of(&(struct position){o->world}, false));
+
+	if (TABLE_FIND(s->seen, hash) != NULL) {
+		return false;
+	}
+	(void)TABLE_NEW(s->seen, hash, hash);
+	return true;
+}
+
+/* An order ends when the edit has reached the cluster. */
+static void visit_outage(struct search *s, const struct outage *o) /* NOLINT(misc-no-recursion) */
+{
+	if (!is_new_outage(s, o)) {
+		return;
+	}
+	for (enum mishap mishap = 0; mishap < MISHAP_KINDS; mishap++) {
+		struct outage next = *o;
+		bool is_possible, has_cluster;
+
+		next.world = world_copy(&o->world);
+		is_possible = befall(&next, mishap);
+		has_cluster = is_possible && !next.is_away && next.world.machines[0].tab != NULL;
+		if (has_cluster) {
+			world_settle(&next.world);
+		}
+		if (has_cluster && next.written != 0) {
+			check_first_times(&next);
+			s->ends++;
+		} else if (has_cluster) {
+			next.earliest = next.world.now;
+			next.latest = 0;
+			next.has_signed_off = false;
+			visit_outage(s, &next);
+		} else if (is_possible) {
+			visit_outage(s, &next);
+		}
+		world_fini(&next.world);
+	}
+}
+
+/* Checks L11, L29. */
+static void no_order_of_outages_and_restarts_loses_or_invents_a_time(void **state)
+{
+	for (int i = 0; i < 4; i++) {
+		struct outage o = {world_new(), i % 2 == 0 ? SHOP : "", .earliest = START};
+		struct search s = {0};
+
+		for (int m = 0; m <= i / 2; m++) {
+			world_load(&o.world, m, crontab_in(&o));
+		}
+		world_settle(&o.world);
+		visit_outage(&s, &o);
+		print_message("  %u states, %u ends\n", HASH_COUNT(s.seen), s.ends);
+		assert_true(s.ends > 0);
+		TABLE_FREE(s.seen);
+		world_fini(&o.world);
+	}
 }
 
 /* --- zone data ------------------------------------------------------------------------- */
@@ -659,6 +819,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {ZONE_TEST(&later), ZONE_TEST(&earlier),
 		cmocka_unit_test(
 			no_order_of_images_is_silent_about_a_return_or_reports_a_past_time),
+		cmocka_unit_test(no_order_of_outages_and_restarts_loses_or_invents_a_time),
 		cmocka_unit_test(no_order_removes_a_job_that_has_returned),
 		cmocka_unit_test(no_order_doubles_a_job_or_loses_its_pause_its_run_or_its_log)};
 

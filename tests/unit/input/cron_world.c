@@ -139,6 +139,17 @@ static void post(struct world *w, int machine, bool is_running)
 	world_put(w, key, text);
 }
 
+static void post_seen(struct world *w, int machine, bool is_running)
+{
+	char name[64], key[CRON_KEY_BYTES];
+	CLEANUP(freep) char *text = cron_seen_text(w->now, is_running);
+
+	(void)snprintf(key, sizeof key, "%s" CRON_SEEN, copy_of(w, machine, name).name);
+	if (w->machines[machine].unsent == 0) {
+		world_put(w, key, text);
+	}
+}
+
 void world_crash(struct world *w, int machine)
 {
 	struct machine *m = &w->machines[machine];
@@ -173,6 +184,7 @@ void world_load(struct world *w, int machine, const char *crontab)
 void world_stop(struct world *w, int machine)
 {
 	post(w, machine, false);
+	post_seen(w, machine, false);
 	w->machines[machine].tab = NULL;
 }
 
@@ -335,6 +347,7 @@ static bool run_round(struct world *w, int machine)
 	}
 	cron_step_fini(&step);
 	cron_view_reset(&view, false);
+	post_seen(w, machine, true);
 	return has_news;
 }
 
