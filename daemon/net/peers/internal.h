@@ -188,6 +188,8 @@ const struct refusal *guest_ask(
 struct renewal;
 
 /* The peers close while the secret changes. */
+/* Make certificates that also have the host of `addr`, unless the present ones do. */
+void renewal_add_address(struct peers *p, const char *addr);
 void renewal_cancel(struct peers *p);
 
 /* --- the set of peers (peers.c) ---------------------------------------------------------- */
@@ -206,10 +208,11 @@ struct peers {
 	const char *dir;              /* borrowed; may be NULL */
 	char *secret;                 /* owned; may have several lines */
 	struct tls tls;
-	struct certs *certs;     /* of `tls`, for channels; one reference */
-	char *hosts;             /* owned; for tls_init() */
-	struct renewal *renewal; /* owned; NULL: the secret does not change */
-	char *next_secret;       /* owned; NULL: none */
+	struct certs *certs;            /* of `tls`, for channels; one reference */
+	char *hosts;                    /* owned; for tls_init() */
+	char moved_host[RAFT_ADDR_MAX]; /* to which this node has moved since; "": none */
+	struct renewal *renewal;        /* owned; NULL: no certificates are being made */
+	char *next_secret;              /* owned; NULL: none */
 	bool local; /* listens on loopback, although other machines are given another address */
 	bool was_dialled; /* by another node */
 

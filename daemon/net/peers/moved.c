@@ -80,6 +80,9 @@ void moved_set_own(struct peers *p, const struct raft_server *self)
 	p->own_move.number = self->move;
 	p->own_move.arrived = self->arrived;
 	own_address_set(p->own_address, self->addr);
+	if (self->move != 0) {
+		renewal_add_address(p, self->addr);
+	}
 }
 
 void moved_hear(struct peers *p, uint64_t id, const Channel__Move *move, bool dialled_there)

@@ -48,7 +48,7 @@ struct peers_events {
 	/* An authenticated request, with its whole body (at most 1 MiB; a
 	 * larger one gets 413). Answer now or later, but not after peers_close(). */
 	void (*request)(void *ctx, struct http_request *r);
-	/* A new secret is in use, so peers_tls() has changed. NULL: not wanted. */
+	/* peers_tls() has changed, for a new secret or address. NULL: not wanted. */
 	void (*renewed)(void *ctx);
 	/* Node `by` has found another process at this node's address: this one is a copy. NULL:
 	 * not wanted. */
@@ -82,12 +82,12 @@ int peers_open(uv_loop_t *loop, const struct peers_options *o, const struct peer
 
 /* Use another secret, or several, as in peers_options. Channels that are open go on. */
 void peers_set_secret(struct peers *p, const char *secret);
-/* Is a thread making certificates of the new secret at this moment? */
+/* Is a thread making new certificates at this moment? */
 bool peers_are_renewing(const struct peers *p);
 /* A peer in this state, to which there is a channel. 0: there is none. */
 uint64_t peers_find_trial(const struct peers *p, enum secret_trial trial);
 /* This node's certificate, and the one by which clients recognise the nodes of this cluster.
- * Borrowed until the secret changes. */
+ * Borrowed until the next `renewed`. */
 struct httpd_tls peers_tls(const struct peers *p);
 /* The certificate by which browsers recognise the nodes. Borrowed likewise. */
 const char *peers_browser_authority(const struct peers *p);

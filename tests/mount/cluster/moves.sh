@@ -90,6 +90,22 @@ a_running_server_goes_on_and_a_copy_at_its_new_address_ends() {
 	all_are_at 1 5 4
 }
 
+answers_https_at() { curl -fsS --noproxy '*' -m 5 --cacert "$cluster/node1/authority.pem" "https://$1:$((port + 100))/livez"; } # HOST
+
+the_certificate_gets_the_new_address() {
+	stop 2
+	ctl members move 2 "127.0.0.2:$((port + 5))"
+	start 2 --http "0.0.0.0:$((port + 100))" --http-require-token
+	wait_until 30 sees_all_at 1 "$(place 1) 127.0.0.2:$((port + 5)) $(place 4)"
+	wait_until 10 answers_https_at 127.0.0.2
+	expect_status 60 answers_https_at 127.0.0.3
+	expect_failure grep -F secret.changed "$cluster/node2/coordd.log"
+	stop 2
+	ctl members move 2 "$(place 5)"
+	start 2
+	all_are_at 1 5 4
+}
+
 raft_status() { curl -sf --unix-socket "$(socket "$1")" http://localhost/raft/status; } # NODE
 
 a_running_server_gets_another_name_for_its_place() {
@@ -217,6 +233,7 @@ run_cases \
 	a_stopped_server_moves_and_what_is_left_behind_stays_out \
 	the_client_has_learned_the_address \
 	a_running_server_goes_on_and_a_copy_at_its_new_address_ends \
+	the_certificate_gets_the_new_address \
 	a_running_server_gets_another_name_for_its_place \
 	a_mistyped_address_is_corrected_on_the_server_that_it_has_cut_off \
 	two_servers_swap_their_addresses \
