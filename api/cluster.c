@@ -365,7 +365,14 @@ static void on_saved(void *arg, enum status st)
 	struct saved_report *s = arg;
 
 	if (s->request != NULL && st == ST_OK) {
-		api_answer_flag(s->request, "reported", true);
+		const char *differs = core_problem_detail(s->api->o.core, PROBLEM_STATE_DIFFERS);
+		struct json j = api_begin();
+
+		json_bool(&j, "reported", true);
+		if (differs != NULL) {
+			json_string(&j, "differs", differs);
+		}
+		api_answer(s->request, &j);
 	} else if (s->request != NULL) {
 		api_refuse_status(s->request, st);
 	}

@@ -168,7 +168,17 @@ static void report_saved(struct client *c)
 {
 	struct answer a = CALL(
 		c, "/backup/saved", cJSON_CreateObject(), .deadline_ms = call_in(REPORT_MAX_MS));
+	const char *differs =
+		cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(a.json, "differs"));
 
+	if (differs != NULL) {
+		(void)fprintf(stderr,
+			"coordctl: the backup is saved, but the data of this server differs from "
+			"that of other servers (%s): keep the older backups, and make one on "
+			"another "
+			"server\n",
+			differs);
+	}
 	if (a.status != 200) {
 		(void)fprintf(stderr,
 			"coordctl: the backup is saved, but the cluster has not noted its time: "
