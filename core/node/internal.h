@@ -180,6 +180,8 @@ struct moves {
 	struct move_request *requests; /* utlist; owned */
 	bool unsaved;                  /* the disk lacks a part of node->moves */
 	uint64_t older_node; /* the last sender of a Contact that knows no moves; 0: none */
+	uint64_t raise_ms;   /* the leader does not raise the format again before */
+	bool old_snapshot;   /* a release that knows no moves may be able to read the newest one */
 };
 
 /* --- contacts ------------------------------------------------------------------------------- */

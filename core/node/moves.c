@@ -11,6 +11,10 @@
  * of the move. Servers that know of the move open no channel to a new process that has not arrived
  * (daemon/net/peers/moved.c). A directory that hears that another one has arrived is an old copy,
  * and never starts again.
+ *
+ * A release before 0.8.0 would admit the copy, so it must refuse the data. The log therefore gets
+ * a command of WIRE_FORMAT_MOVES before the first move. Such a release finds that command only
+ * after it has voted, but the format of a snapshot at its start: so each server then takes one.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -20,6 +24,9 @@
 
 #include "include/coordfs/author.h"
 #include "core/node/internal.h"
+
+/* A commit takes far less. Arbitrary. */
+#define RAISE_AGAIN_MS 500u
 
 /* The number of a move has a count above a hash of the address. So servers that do not reach each
  * other give different addresses different numbers, and all let the same one win. */
@@ -121,6 +128,7 @@ void moves_start(struct node *n, const struct raft_config *saved)
 	for (size_t i = 0; saved != NULL && i < saved->n; i++) {
 		raft_config_insert(&n->moves, &saved->servers[i]);
 	}
+	n->own->moves.old_snapshot = state_format(n->state) < WIRE_FORMAT_MOVES;
 	moves_config_changed(n);
 }
 
@@ -273,12 +281,30 @@ static void record_one(struct node *n)
 	}
 }
 
+/* The command has no other effect: no lease has the serial 0. */
+static void raise_format(struct node *n)
+{
+	Wire__LeaseExpire nothing = WIRE__LEASE_EXPIRE__INIT;
+	Wire__Command *command = WIRE_COMMAND(LEASE_EXPIRE, lease_expire, &nothing);
+
+	if (n->now_ms >= n->own->moves.raise_ms) {
+		n->own->moves.raise_ms = n->now_ms + RAISE_AGAIN_MS;
+		command->format = WIRE_FORMAT_MOVES;
+		(void)submit_unsequenced(n, command); /* the state shows the result */
+	}
+}
+
 void moves_tick(struct node *n)
 {
+	const bool has_format = state_format(n->state) >= WIRE_FORMAT_MOVES;
 	struct move_request *r, *tmp;
 
-	if (node_leads(n)) {
-		record_one(n);
+	if (n->moves.n > 0 && node_leads(n)) {
+		(has_format ? record_one : raise_format)(n);
+	}
+	if (n->moves.n > 0 && has_format && n->own->moves.old_snapshot) {
+		n->own->moves.old_snapshot = false;
+		(void)core_snapshot_take(core_of_node(n)); /* nothing waits for it */
 	}
 	DL_FOREACH_SAFE (n->own->moves.requests, r, tmp) {
 		advance(n, r);

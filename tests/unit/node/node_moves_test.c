@@ -151,6 +151,28 @@ static void no_member_moves_beside_an_older_release(void **state)
 	assert_int_equal(move(w, 1, 3, "new:1"), 0);
 }
 
+/* The format of the snapshot on the disk, which a release checks at its start. */
+static uint32_t format_at_start(struct world *w, uint64_t id)
+{
+	crash(w, id);
+	restart(w, id);
+	return state_format(node_state(node_at(w, id)));
+}
+
+static void after_a_move_an_older_release_refuses_the_data_at_its_start(void **state)
+{
+	struct world *w = *state;
+
+	crash(w, 3);
+	assert_in_range(state_format(node_state(node_at(w, 1))), 0, WIRE_FORMAT_MOVES - 1);
+	assert_int_equal(move(w, 2, 3, "new:1"), 0);
+	restart(w, 3);
+	pass(w, 1000);
+	for (uint64_t id = 1; id <= 3; id++) {
+		assert_int_equal(format_at_start(w, id), WIRE_FORMAT_MOVES);
+	}
+}
+
 static int change(struct world *w, enum raft_change what, uint64_t id, const char *addr)
 {
 	int error = NO_ANSWER;
@@ -254,6 +276,7 @@ int main(void)
 		AT(servers_that_were_told_different_addresses_agree_on_one),
 		AT(a_move_that_cannot_be_saved_is_refused),
 		AT(no_member_moves_beside_an_older_release),
+		AT(after_a_move_an_older_release_refuses_the_data_at_its_start),
 		AT(an_address_that_two_members_have_names_neither),
 		cmocka_unit_test(
 			a_new_directory_does_not_get_the_number_of_a_founder_by_its_address),

@@ -46,8 +46,21 @@ an_older_client_learns_the_addresses() {
 	wait_until 30 ctl_on c put kept still
 }
 
+has_snapshot() { curl -sf --unix-socket "$(socket "$1")" http://localhost/raft/status | jq -e '.snapshot > 0'; } # NODE
+
+# It must end before it votes: with a copy that was left behind, it would be a majority.
+an_older_release_refuses_the_data_after_a_move() {
+	wait_until 20 has_snapshot 2
+	stop 2
+	expect_status 1 timeout 20 "$COORDFS_OLDER/coordd" --dir "$cluster/node2" --secret-file "$work/secret" --http off 2>"$work/said"
+	grep 'snapshot' "$work/said"
+	start 2
+	all_are_at 4 5 3
+}
+
 run_cases \
 	a_move_is_refused_while_a_server_is_older \
 	renumbered_servers_find_each_other_and_shut_an_older_one_out \
 	an_older_client_learns_the_addresses \
+	an_older_release_refuses_the_data_after_a_move \
 	all_stop_cleanly
