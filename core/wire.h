@@ -104,12 +104,14 @@
 #define WIRE_FORMAT_RESTORED_JOBS 12u
 /* Of the count of lines that whole_lines has dropped. */
 #define WIRE_FORMAT_DROPPED_LINES 12u
-/* Of members that keep a copy of a moved member's directory out. No command has this format. */
+/* Of members that keep a copy of a moved member's directory out: see core/node/moves.c. */
 #define WIRE_FORMAT_MOVES 12u
 /* Of the histories of values. */
 #define WIRE_FORMAT_HISTORY 12u
 /* Of a HistorySet that the quota of its token limits. */
 #define WIRE_FORMAT_HISTORY_QUOTAS 13u
+/* Members that can apply it compare DIGEST_BYTES and the parts behind it. */
+#define WIRE_FORMAT_MORE_PARTS 13u
 /* The newest format that this program reads. */
 #define WIRE_FORMAT_NEWEST 13u
 

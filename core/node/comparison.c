@@ -12,7 +12,14 @@
 #define REPEAT_MS 60000u
 
 static const char *const part_names[DIGEST_PARTS] = {
-	[DIGEST_VALUES] = "values", [DIGEST_QUEUES] = "queues", [DIGEST_LOCKS] = "locks"};
+	[DIGEST_VALUES] = "values",
+	[DIGEST_QUEUES] = "queues",
+	[DIGEST_LOCKS] = "locks",
+	[DIGEST_BYTES] = "bytes",
+	[DIGEST_HISTORIES] = "histories",
+	[DIGEST_TOKENS] = "tokens",
+	[DIGEST_LEASES] = "leases",
+};
 
 /* --- the verdict ---------------------------------------------------------------------------- */
 
@@ -99,8 +106,9 @@ void comparison_differs_frame(struct node *n, const Wire__SliceDiffers *w)
 
 /* --- one slice ------------------------------------------------------------------------------ */
 
-/* Get the other members that run, and whose release takes part. Returns their number. */
-static size_t find_partners(const struct node *n, uint64_t ret_ids[RAFT_SERVERS_MAX])
+/* Get the other members that run, and whose release knows the part. Returns their number. */
+static size_t find_partners(
+	const struct node *n, enum digest_part part, uint64_t ret_ids[RAFT_SERVERS_MAX])
 {
 	const struct raft_config *members = node_members(n);
 	size_t count = 0;
@@ -109,11 +117,18 @@ static size_t find_partners(const struct node *n, uint64_t ret_ids[RAFT_SERVERS_
 		const uint64_t id = members->servers[i].id;
 
 		if (id != n->o.raft.id && state_session_of_node(n->state, id) != NULL &&
-			state_member_applies(n->state, id) >= WIRE_FORMAT_COMPARISON) {
+			state_member_applies(n->state, id) >= digest_part_format(part)) {
 			ret_ids[count++] = id;
 		}
 	}
 	return count;
+}
+
+static bool has_partner(const struct node *n, enum digest_part part)
+{
+	uint64_t partners[RAFT_SERVERS_MAX];
+
+	return find_partners(n, part, partners) > 0;
 }
 
 static void begin_round(struct node *n, Wire__StateSlice *slice)
@@ -124,7 +139,7 @@ static void begin_round(struct node *n, Wire__StateSlice *slice)
 	slice->size = n->o.compared_slice_size;
 	nothing.compare = slice;
 	*r = (struct comparison_round){.incarnation = n->lease.incarnation, .part = slice->part};
-	r->n_awaited = find_partners(n, r->awaited);
+	r->n_awaited = find_partners(n, r->part, r->awaited);
 	r->seq = submit_command(n, WIRE_COMMAND(QUEUE_ACK, queue_ack, &nothing), NULL);
 }
 
@@ -301,10 +316,8 @@ static void end_pass(struct node *n)
 /* The commands could use the reserve of a full disk, which is for more urgent ones. */
 static bool may_ask(const struct node *n)
 {
-	uint64_t partners[RAFT_SERVERS_MAX];
-
 	return node_lives(n) && !n->stopping && !n->draining && !n->low_space &&
-	       !conditions_any_member_has(n, PROBLEM_DISK_FULL) && find_partners(n, partners) > 0;
+	       !conditions_any_member_has(n, PROBLEM_DISK_FULL) && has_partner(n, DIGEST_VALUES);
 }
 
 void comparison_tick(struct node *n)
@@ -327,9 +340,12 @@ void comparison_tick(struct node *n)
 		begin_pass(n);
 	}
 	c->next_ms = n->now_ms + PAUSE_MS;
-	if (slice_next(n->state, &slice)) {
+	if (!slice_next(n->state, &slice)) {
+		end_pass(n);
+	} else if (has_partner(n, slice.part)) {
 		begin_round(n, &slice);
 	} else {
-		end_pass(n);
+		c->in_doubt[slice.part] = true;
+		slice_skip_part(n->state);
 	}
 }

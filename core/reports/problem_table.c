@@ -147,8 +147,8 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"the data differs from that of other servers",
 		"run `coordctl debug` on that server for a bug report, and replace the server. If "
 		"the status says that no majority tells which server is right, replace none yet",
-		.cause = "at the same place in the log, a server has had other values, queues or "
-			 "locks than the others",
+		.cause = "at the same place in the log, a server has had other data than the "
+			 "others",
 		.see = "reference/recovery.md#a-server-has-other-data"},
 	[PROBLEM_MESSAGES_LOST] = {"messages_lost", "lost messages", "queue", PROBLEM_CRITICAL,
 		SEEN_BY_ALL, "CoordfsMessagesLost", "0s", "no node can read some of its messages",

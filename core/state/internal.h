@@ -186,7 +186,7 @@ struct state {
 	uint64_t searches;        /* number of searches for deadlocks so far */
 	struct file_links *files; /* by id; owned */
 
-	struct cluster_lease *leases; /* owned; utlist; newer ones follow those of a snapshot */
+	struct cluster_lease *leases; /* owned; utlist, ordered by serial */
 	struct cluster_lease *leases_by_key;
 	struct cluster_lease *leases_by_serial;
 	size_t n_leases;

@@ -42,7 +42,8 @@ struct state_restore {
 	uint64_t records;
 	struct lock *open;  /* borrowed: the last lock read; more of its claims may follow */
 	struct lock *early; /* utlist; owned: locks read before their turn */
-	struct early_claims *early_claims; /* owned; by session, as there may be many leases */
+	struct cluster_lease *early_leases; /* the same for leases */
+	struct early_claims *early_claims;  /* owned; by session, as there may be many leases */
 };
 
 struct state_restore *state_restore_new(const struct state_limits *limits)
@@ -74,6 +75,9 @@ void state_restore_free(struct state_restore *r)
 	TABLE_FREE(r->early_claims);
 	if (r->early != NULL) {
 		DL_CONCAT(r->state->locks, r->early);
+	}
+	if (r->early_leases != NULL) {
+		DL_CONCAT(r->state->leases, r->early_leases);
 	}
 	state_free(r->state);
 	wire_buf_fini(&r->rest);
@@ -267,6 +271,34 @@ static bool merge_locks(struct state_restore *r)
 {
 	DL_SORT(r->early, lock_order);
 	return MERGE(r->state->locks, r->early, lock_order, prev, next);
+}
+
+static int lease_order(const struct cluster_lease *a, const struct cluster_lease *b)
+{
+	return a->session.id < b->session.id ? -1 : a->session.id > b->session.id;
+}
+
+static int restore_lease(struct state_restore *r, const Wire__SnapLease *w)
+{
+	struct state *s = r->state;
+
+	if (!advance(r, RESTORE_LOCKS) || !cluster_lease_restore(s, w)) {
+		return -EBADMSG;
+	}
+	for (struct cluster_lease *l = s->leases->prev;
+		l != s->leases && lease_order(l->prev, l) > 0;) {
+		struct cluster_lease *early = l->prev;
+
+		DL_DELETE(s->leases, early);
+		DL_PREPEND(r->early_leases, early);
+	}
+	return 0;
+}
+
+static bool merge_leases(struct state_restore *r)
+{
+	DL_SORT(r->early_leases, lease_order);
+	return MERGE(r->state->leases, r->early_leases, lease_order, prev, next);
 }
 
 /* Different claims that one command made are on one lock. */
@@ -593,8 +625,8 @@ static int restore_done(struct state_restore *r, const Wire__SnapEnd *w)
 	struct session *of;
 
 	if (!advance(r, RESTORE_DONE) || w->records != r->records || !merge_locks(r) ||
-		!queue_restore_sort(r->state) || !value_restore_tree(r->state) ||
-		!histories_restore_end(r->state)) {
+		!merge_leases(r) || !queue_restore_sort(r->state) ||
+		!value_restore_tree(r->state) || !histories_restore_end(r->state)) {
 		return -EBADMSG;
 	}
 	for (struct early_claims *e = r->early_claims; e != NULL; e = e->hh.next) {
@@ -632,9 +664,7 @@ static int restore_record(struct state_restore *r, const Wire__SnapRecord *w)
 			       ? 0
 			       : -EBADMSG;
 	case WIRE__SNAP_RECORD__RECORD_LEASE:
-		return advance(r, RESTORE_LOCKS) && cluster_lease_restore(r->state, w->lease)
-			       ? 0
-			       : -EBADMSG;
+		return restore_lease(r, w->lease);
 	case WIRE__SNAP_RECORD__RECORD_LOCK:
 		return restore_lock(r, w->lock);
 	case WIRE__SNAP_RECORD__RECORD_QUEUE:

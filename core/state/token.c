@@ -190,9 +190,12 @@ static void retire(struct state *s, struct token *t)
 	if (!t->is.revoked && !t->is.http && rights_are_limited(&t->is.rights)) {
 		t->is.revoked = true;
 		t->is.expires_unix_ms = s->unix_ms + LINGER_MS;
-	} else {
-		TABLE_DROP(s->tokens, t);
+		return;
 	}
+	if (s->digest_cursor.token == &t->is) {
+		s->digest_cursor.token = state_token_after(s, &t->is);
+	}
+	TABLE_DROP(s->tokens, t);
 }
 
 /* With a `name`, the tokens of other names stay in the list, and can still be replaced. */

@@ -512,9 +512,9 @@ const struct log_row log_rows[] = {
 		"names damage, check the disk, and replace the node. Do not delete the file",
 		.see = "guide/troubleshoot.md#the-log-is-damaged"},
 	{"state.differs", "error",
-		"at the entry index= of the log, this server had other values, queues or locks "
-		"than "
-		"other servers. With outvoted=0, no majority tells which server is right",
+		"at the entry index= of the log, this server had other data than other servers, "
+		"in the part that part= names. With outvoted=0, no majority tells which server is "
+		"right",
 		.remedy_of = "state_differs",
 		.see = "reference/recovery.md#a-server-has-other-data"},
 	{"store.busy", "warning",

@@ -338,6 +338,7 @@ static size_t check_leases(const struct state *s)
 		size_t n = 0;
 
 		ASSERT(state_lease(s, l->session.id) == l);
+		ASSERT(l->next == NULL || l->next->session.id > l->session.id);
 		ASSERT(state_lease_named(s, l->scope, l->owner, l->id) == l);
 		ASSERT(l->session.id <= l->renewed);
 		ASSERT(l->renewed <= s->index);

@@ -19,7 +19,8 @@
 #define WITHIN_US (60000 * SIM_MS) /* far more than a pass takes */
 #define NAME "compared"
 
-static const char *const part_names[DIGEST_PARTS] = {"values", "queues", "locks"};
+/* Those that get a planted difference. tests/unit/node/altered_snapshot_test.c has all. */
+static const char *const part_names[] = {"values", "queues", "locks"};
 
 /* Get the servers that run. Returns their number. */
 static size_t find_servers(struct sim *s, struct sim_node *ret_servers[SIM_IDS_MAX])
@@ -113,7 +114,7 @@ static bool is_comparing(const struct sim_node *n)
 void comparisons_find_planted(struct sim *s)
 {
 	const uint64_t deadline_us = s->now_us + WITHIN_US;
-	const enum digest_part part = (enum digest_part)(s->options.seed % DIGEST_PARTS);
+	const enum digest_part part = (enum digest_part)(s->options.seed % ARRAY_SIZE(part_names));
 	struct sim_node *servers[SIM_IDS_MAX], *odd, *asker;
 	const size_t count = find_servers(s, servers);
 	char expected[128];

@@ -93,6 +93,7 @@ unit_tests = [
   ['node/tolerance', 'core'],
   ['node/alarms', 'core', [], node_world],
   ['node/comparison', 'core', [], node_world],
+  ['node/altered_snapshot', 'core', [], node_world],
   ['node/health', 'core', ['-Wl,--wrap=json_open'], node_world],
   ['node/killed', 'core', [], node_world],
   ['node/long_life', 'core', [], node_world],

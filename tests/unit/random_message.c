@@ -1,5 +1,5 @@
 /*
- * random_message.c - walks the fields of protobuf messages, to draw, compare and count them.
+ * random_message.c - walks the fields of protobuf messages, to draw, compare, alter and count them.
  */
 #include "tests/unit/random_message.h"
 
@@ -289,6 +289,49 @@ const char *message_difference(const void *message, const void *other)
 		}
 		for (size_t k = 0; k < n_values(message, f) && name[0] == '\0'; k++) {
 			name = value_difference(f, value_at(message, f, k), value_at(other, f, k));
+		}
+	}
+	return name;
+}
+
+/* --- altering ------------------------------------------------------------------------------- */
+
+/* Low bits most often leave a message valid. An empty text gets letters. */
+static void alter_value(const struct field *f, void *value)
+{
+	const ProtobufCBinaryData bytes = bytes_of(f, value);
+
+	if (bytes.len == 0) {
+		draw_value(f, value);
+	} else if (f->is->type == PROTOBUF_C_TYPE_STRING || f->is->type == PROTOBUF_C_TYPE_BYTES) {
+		bytes.data[draw(bytes.len)] ^= (uint8_t)(1u << draw(2));
+	} else if (f->is->type == PROTOBUF_C_TYPE_BOOL) {
+		*(protobuf_c_boolean *)value ^= 1;
+	} else if (bytes.len == sizeof(uint64_t)) {
+		*(uint64_t *)value ^= UINT64_C(1) << draw(1 + draw(16));
+	} else {
+		*(uint32_t *)value ^= 1u << draw(1 + draw(8));
+	}
+}
+
+const char *message_alter(void *message, size_t *skip)
+{
+	const ProtobufCMessageDescriptor *type = ((ProtobufCMessage *)message)->descriptor;
+	const char *name = NULL;
+
+	for (size_t i = 0; i < type->n_fields && name == NULL; i++) {
+		const struct field *f = field_of(type, i);
+
+		for (size_t k = 0;
+			!f->rule->is_left_out && k < n_values(message, f) && name == NULL; k++) {
+			void *value = value_at(message, f, k);
+
+			if (is_message(f)) {
+				name = message_alter(*(void **)value, skip);
+			} else if ((*skip)-- == 0) {
+				alter_value(f, value);
+				name = f->name;
+			}
 		}
 	}
 	return name;

@@ -33,6 +33,10 @@ void random_messages_free(void);
 /* Returns the name of a field that differs, or "". */
 const char *message_difference(const void *message, const void *other);
 
+/* Skip `*skip` numbers and texts, and change a random bit of the next one. Returns the name of its
+ * field, or NULL after taking the values of the message off `*skip`. */
+const char *message_alter(void *message, size_t *skip);
+
 /* A field that is always empty arrives even if the product forgets it. So note each message that
  * was sent, and ask at the end for the names of the fields that none of them has had; "": none. */
 void message_note(const void *message);

@@ -70,6 +70,9 @@ void history_end(struct state *s, struct history *h)
 		s->snap->history.at = h->hh.next;
 		s->snap->history.serial = 0;
 	}
+	if (s->digest_cursor.history == h) {
+		digest_cursor_to_history(&s->digest_cursor, h->hh.next);
+	}
 	history_free(s, h);
 }
 

@@ -115,6 +115,9 @@ void cluster_lease_end(struct state *s, struct cluster_lease *l, enum cluster_le
 	if (s->thin_snap != NULL && s->thin_snap->lease == l) {
 		s->thin_snap->lease = l->next;
 	}
+	if (s->digest_cursor.lease == l) {
+		s->digest_cursor.lease = l->next;
+	}
 	HASH_DELETE(by_key, s->leases_by_key, l);
 	HASH_DELETE(by_serial, s->leases_by_serial, l);
 	s->n_leases--;

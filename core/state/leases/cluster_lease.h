@@ -33,7 +33,7 @@ struct cluster_lease {
 	bool given_back;   /* the command that is being applied ends it for its holder */
 	const char *owner; /* these two point into `key` */
 	const char *id;
-	struct cluster_lease *prev, *next; /* all leases, in no order that nodes share */
+	struct cluster_lease *prev, *next; /* all leases, by serial */
 	/* private to state/ from here on */
 	struct share *share;
 	uint32_t snap_mark; /* as in struct lock */

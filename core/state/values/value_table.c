@@ -469,6 +469,7 @@ void value_remove(struct state *s, struct value *v)
 	}
 	if (s->digest_cursor.value == v) {
 		s->digest_cursor.value = v->next;
+		s->digest_cursor.piece = 0;
 	}
 	value_index_remove(&s->values_by_file, v);
 	DL_DELETE(s->values, v);

@@ -64,6 +64,24 @@ the_status_names_the_odd_server_and_the_part_and_all_goes_on() {
 	goes $other state_differs
 }
 
+a_backup_warns_on_a_server_whose_bytes_differ() {
+	local odd=$(($(leader 1) % 3 + 1))
+	local other=$((odd % 3 + 1))
+
+	{ : <"/proc/$(node_pid $odd)/mem"; } 2>/dev/null || skip "may not open the memory of coordd"
+	"$BUILD/coordctl" --socket "$(socket $other)" put changing the-value-that-changes
+	finds_all_equal $odd
+	corrupt $odd the-value-that-changes
+	appears $other state_differs "damage: on node $odd\b.*, the data differs from that of other servers: bytes$"
+	"$BUILD/coordctl" --socket "$(socket $odd)" backup "$work/odd" 2>"$work/said"
+	grep -F 'the data of this server differs from that of other servers (bytes)' "$work/said"
+	"$BUILD/coordctl" --socket "$(socket $other)" backup "$work/other" 2>"$work/said"
+	expect_no_output "the warnings on another server" cat "$work/said"
+	rm "$(value $other changing)"
+	goes $other state_differs
+}
+
 run_cases \
 	equal_servers_raise_no_alarm_also_after_a_start_from_a_snapshot \
-	the_status_names_the_odd_server_and_the_part_and_all_goes_on
+	the_status_names_the_odd_server_and_the_part_and_all_goes_on \
+	a_backup_warns_on_a_server_whose_bytes_differ

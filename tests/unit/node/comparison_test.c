@@ -132,7 +132,7 @@ static void a_late_or_repeated_digest_does_not_count(void **state)
 
 	keep(w, 2, 1, WIRE__FRAME__BODY_SLICE_DIGEST);
 	comparison_request(node_at(w, 1));
-	for (int steps = 0; steps < 80; steps++) {
+	for (int steps = 0; steps < 25 * DIGEST_PARTS; steps++) {
 		pass(w, 100);
 		give_copies(w, 2, 1);
 		give_copies(w, 2, 1);
@@ -160,9 +160,28 @@ static void a_server_of_an_older_release_takes_no_part(void **state)
 
 	member_find(n->state, 2)->applies = WIRE_FORMAT_COMPARISON;
 	pass(w, 1000);
-	assert_int_equal(n->own->comparison.n_compared, DIGEST_PARTS);
+	assert_int_equal(n->own->comparison.n_compared, DIGEST_LOCKS + 1);
 	assert_int_equal(state_format(n->state), format);
 	assert_reported(w, 1, "\"total\":0");
+}
+
+static void a_server_is_asked_only_for_the_parts_that_its_release_knows(void **state)
+{
+	struct world *w = *state;
+	const struct node *n = node_at(w, 1);
+	const uint64_t index = state_index(n->state);
+
+	for (uint64_t id = 2; id <= 3; id++) {
+		member_find(n->state, id)->applies = WIRE_FORMAT_COMPARISON;
+	}
+	compare(w, 1);
+	assert_int_equal(state_index(n->state), index + DIGEST_LOCKS + 1);
+	assert_true(n->own->comparison.in_doubt[DIGEST_BYTES]);
+
+	member_find(n->state, 2)->applies = WIRE_FORMAT_MORE_PARTS;
+	compare(w, 1);
+	assert_int_equal(n->own->comparison.n_compared, DIGEST_PARTS);
+	assert_int_equal(n->own->comparison.round.n_digests, 2);
 }
 
 static void servers_compute_nothing_for_a_client(void **state)
@@ -194,6 +213,7 @@ int main(void)
 		TEST(silence_neither_raises_the_problem_nor_ends_it),
 		TEST(a_late_or_repeated_digest_does_not_count),
 		TEST(a_server_of_an_older_release_takes_no_part),
+		TEST(a_server_is_asked_only_for_the_parts_that_its_release_knows),
 		TEST(servers_compute_nothing_for_a_client),
 	};
 

@@ -1,7 +1,10 @@
 /*
  * slice_digest_test.c - the digests that servers compare: their meaning, and the walk over a state.
  */
-#include "core/state/internal.h"
+#include "core/state/history/internal.h"
+
+#include "common/format.h"
+#include "core/state/access.h"
 #include "tests/unit/state/backlog_fixture.h"
 
 #define ID(index, n) (((uint64_t)(index) << 20) + (n))
@@ -100,6 +103,99 @@ static void add_locks(struct sample *m)
 	delegation_restore(m->s, m->delegated, of, &delegation);
 }
 
+/* A piece in memory, one of zeros, one in the store, and a short one. */
+static struct core_data *mixed_data(void)
+{
+	struct core_data *d = core_data_new();
+
+	assert_int_equal(core_data_write(&d, 0, "first", 5), 0);
+	assert_int_equal(core_data_write(&d, (uint64_t)3 * CORE_DATA_PIECE, "last", 4), 0);
+	data_put_away(
+		&d, (uint64_t)2 * CORE_DATA_PIECE, CORE_DATA_PIECE, &(struct stored){{5, 6}, 7});
+	return d;
+}
+
+static struct history *add_history(struct state *s, const char *name)
+{
+	return history_new(s, &(struct history_setting){.dir = {name, strlen(name)},
+				      .owner = 1,
+				      .keep_ms = 2,
+				      .max_bytes = HISTORY_BYTES_TOTAL,
+				      .max_entries = 3000,
+				      .since_us = 4});
+}
+
+/* Takes `data`. */
+static void add_entry(struct state *s, struct history *h, struct core_data *data)
+{
+	struct history_entry *e = xmalloc(sizeof *e);
+
+	*e = (struct history_entry){
+		.name = history_name_get_in(h->root, (struct core_name){"value", 5}),
+		.time_us = history_next_moment(s),
+		.was = {HISTORY_VALUE, 1, 2, 3, 4, false, 5, core_data_size(data), 6},
+		.data = data,
+		.change = HISTORY_REMOVED,
+		.type = HISTORY_SYMLINK,
+		.size = 7,
+		.author = {8, 9, true, false, "host", "token", "from"}};
+	history_hold_pieces(s, e);
+	history_append(s, h, e);
+}
+
+static void add_token(struct state *s, uint64_t id, const char *name)
+{
+	struct core_token t = {id, "", 2, 3, {{4}, {5}}, .http = true, .role = ROLE_WORK,
+		.n_replaced = 1, .replaced = {6}, .scope = 7};
+	struct rights_wire rights;
+	Wire__ClientToken w;
+
+	memcpy(t.name, name, strlen(name));
+	assert_null(rights_add(&t.rights, "read:cache/dir"));
+	t.rights.max_ttl_ms = 8;
+	t.rights.quota = 9;
+	token_to_wire(&t, &w, &rights);
+	assert_int_equal(token_restore(s, &w), ST_OK);
+}
+
+static void add_lease(struct state *s, uint64_t serial, const char *id)
+{
+	const Wire__SnapLease w = {.serial = serial,
+		.scope = 1,
+		.owner = (char[]){"owner"},
+		.id = (char *)(uintptr_t)id,
+		.bearer = 2,
+		.renewed = s->index,
+		.until_ms = 3,
+		.ttl_ms = 4,
+		.node = 5,
+		.host = (char[]){"host"},
+		.only_locks = true,
+		.share = (char[]){"share"}};
+
+	assert_true(cluster_lease_restore(s, &w));
+}
+
+/* Two objects of each part from DIGEST_BYTES on. */
+static struct state *second_sample_new(void)
+{
+	struct state *s = state_new(NULL, NULL);
+	struct history *first = add_history(s, "dir");
+
+	state_skip(s, 10000);
+	value_set_data(s, value_new(s, 11, false), mixed_data());
+	value_set_data(s, value_new(s, 12, false), mixed_data());
+	add_entry(s, first, mixed_data());
+	add_entry(s, first, mixed_data());
+	add_entry(s, add_history(s, "other"), mixed_data());
+	s->histories->set_backs = (struct set_backs){{1}, {2}, 1};
+	add_token(s, 21, "first");
+	add_token(s, 22, "second");
+	add_lease(s, 31, "first");
+	add_lease(s, 32, "second");
+	return s;
+}
+
 static struct sample sample_new(void)
 {
 	struct sample m = {.s = state_new(NULL, NULL)};
@@ -117,8 +213,8 @@ static void the_digests_are_those_of_all_releases(void **state)
 {
 	static const struct {
 		uint32_t part, size;
-		uint64_t first, first_job;
-		const char *first_lock;
+		uint64_t first, first_item;
+		const char *first_name;
 		uint64_t digest;
 	} slices[] = {
 		{0, 2048, 0, 0, "", 0x57b2d1bee861bfd9},
@@ -146,12 +242,36 @@ static void the_digests_are_those_of_all_releases(void **state)
 		uint64_t digest;
 
 		slice.first = slices[i].first;
-		slice.first_job = slices[i].first_job;
-		slice.first_lock = bytes_of(slices[i].first_lock);
+		slice.first_item = slices[i].first_item;
+		slice.first_name = bytes_of(slices[i].first_name);
 		assert_true(slice_digest(m.s, &slice, false, &digest));
 		assert_int_equal(digest, slices[i].digest);
 	}
 	state_free(m.s);
+}
+
+/* The same, for the digests of a whole pass with slices of each size. */
+static void the_later_parts_have_the_digests_of_all_releases(void **state)
+{
+	static const uint64_t expected[DIGEST_PARTS] = {[DIGEST_BYTES] = 0xbcfb9b5e27c4f859,
+		[DIGEST_HISTORIES] = 0x2b30203642c7af95,
+		[DIGEST_TOKENS] = 0x3be60b1f48c539dd,
+		[DIGEST_LEASES] = 0xa95bc3745bfbcee2};
+	struct state *s = second_sample_new();
+	uint64_t sums[DIGEST_PARTS] = {0}, digest;
+	Wire__StateSlice slice;
+
+	for (uint32_t size = 1; size < 50; size++) {
+		for (slice_rewind(s); slice_next(s, &slice);) {
+			slice.size = size;
+			assert_true(slice_digest(s, &slice, true, &digest));
+			sums[slice.part] += digest;
+		}
+	}
+	for (enum digest_part part = DIGEST_BYTES; part < DIGEST_PARTS; part++) {
+		assert_int_equal(sums[part], expected[part]);
+	}
+	state_free(s);
 }
 
 /* Flip a bit of the field: that must change the digest of `part`, and of no other part. */
@@ -174,8 +294,8 @@ static void each_field_that_users_see_changes_the_digest_of_its_part(void **stat
 	struct core_queue_attr *a = &m.queue->attr;
 	struct message_chunk *jobs = chunk_at(&m.queue->messages, 0);
 	void *const of_values[] = {m.value->key, m.value->key + VALUE_KEY_DIR_BYTES,
-		&m.value->version, &m.value->data->size, &m.value->mode, &m.value->uid,
-		&m.value->gid, &m.value->symlink, &m.dir->directory, &m.further->own_rare->names};
+		&m.value->version, &m.value->mode, &m.value->uid, &m.value->gid, &m.value->symlink,
+		&m.dir->directory, &m.further->own_rare->names};
 	void *const of_queues[] = {m.queue->name, &a->uid, &a->gid, &a->mode, &a->max_deliveries,
 		&a->timeout_ms, &a->max_depth, &a->forgets, &a->backoff_ms, &a->max_backoff_ms,
 		&a->paused, &a->frees_keys, &a->whole_lines, &a->keep_results_ms, &a->rate,
@@ -187,7 +307,11 @@ static void each_field_that_users_see_changes_the_digest_of_its_part(void **stat
 		&m.holder->extent->range.end, &m.delegated->delegation};
 	void *const of_none[] = {&m.value->written, &m.value->changed, &m.queue->n_done,
 		&m.queue->n_died, &m.queue->n_removed, &m.held->serial, &m.held->left};
+	const uint64_t of_five_bytes = digest_of(m.s, DIGEST_VALUES);
 
+	m.value->data->size--;
+	assert_int_not_equal(digest_of(m.s, DIGEST_VALUES), of_five_bytes);
+	assert_covered(m.s, m.value->data->only->bytes, DIGEST_BYTES);
 	for (size_t i = 0; i < ARRAY_SIZE(of_values); i++) {
 		assert_covered(m.s, of_values[i], DIGEST_VALUES);
 	}
@@ -310,7 +434,7 @@ static void a_pass_goes_on_behind_objects_that_are_removed(void **state)
 	(void)lock_new(m.s, "behind", 6, 4);
 	lock_free(m.s, last);
 	assert_true(slice_next(m.s, &slice));
-	assert_memory_equal(slice.first_lock.data, "behind", 6);
+	assert_memory_equal(slice.first_name.data, "behind", 6);
 
 	slice_rewind(m.s);
 	(void)value_new(m.s, 14, true);
@@ -329,7 +453,7 @@ static void a_pass_goes_on_behind_objects_that_are_removed(void **state)
 	queue_remove(m.s, m.queue);
 	assert_true(slice_next(m.s, &slice));
 	assert_int_equal(slice.first, 3);
-	assert_int_equal(slice.first_job, 0);
+	assert_int_equal(slice.first_item, 0);
 	state_free(m.s);
 }
 
@@ -347,16 +471,169 @@ static void a_pass_ends_although_a_queue_grows_faster(void **state)
 	}
 }
 
+/* Make a pass. Returns the number of slices that differ. */
+static size_t count_differences(struct state *s, struct state *other, uint32_t size)
+{
+	uint64_t digest, of_other;
+	Wire__StateSlice slice;
+	size_t count = 0;
+
+	for (slice_rewind(s); slice_next(s, &slice);) {
+		slice.size = size;
+		assert_true(slice_digest(s, &slice, true, &digest));
+		assert_true(slice_digest(other, &slice, false, &of_other));
+		count += digest != of_other;
+	}
+	return count;
+}
+
+static void each_piece_is_in_exactly_one_slice(void **state)
+{
+	struct state *s = second_sample_new(), *other = second_sample_new();
+	const struct history *h = state_histories(other);
+	struct core_data *const all[] = {value_find(other, 11)->data, value_find(other, 12)->data,
+		history_ring_at(&h->entries, 0)->data, history_ring_at(&h->entries, 1)->data,
+		history_ring_at(&((const struct history *)h->hh.next)->entries, 0)->data};
+	static const size_t not_zeros[] = {0, 2, 3};
+
+	for (uint32_t size = 1; size < 30; size++) {
+		assert_int_equal(count_differences(s, other, size), 0);
+		for (size_t i = 0; i < ARRAY_SIZE(all) * ARRAY_SIZE(not_zeros); i++) {
+			uint8_t *byte = all[i % ARRAY_SIZE(all)]
+						->pieces[not_zeros[i / ARRAY_SIZE(all)]]
+						->bytes;
+
+			*byte ^= 1;
+			assert_int_equal(count_differences(s, other, size), 1);
+			*byte ^= 1;
+		}
+	}
+	state_free(s);
+	state_free(other);
+}
+
+static void zeros_in_memory_equal_a_hole(void **state)
+{
+	struct state *s = second_sample_new(), *other = second_sample_new();
+
+	assert_int_equal(core_data_write(&value_find(other, 11)->data, CORE_DATA_PIECE, "", 1), 0);
+	for (uint32_t size = 1; size < 30; size++) {
+		assert_int_equal(count_differences(s, other, size), 0);
+	}
+	state_free(s);
+	state_free(other);
+}
+
+/* A slice of the default size has 2 MiB. The pieces are holes, which cost the same. */
+static void the_largest_value_and_entry_take_many_slices(void **state)
+{
+	struct state *s = state_new(NULL, NULL);
+	struct core_data *data = core_data_new();
+	size_t slices[DIGEST_PARTS] = {0};
+	bool known;
+
+	state_skip(s, 10000);
+	assert_int_equal(core_data_resize(&data, CORE_VALUE_MAX), 0);
+	add_entry(s, add_history(s, "dir"), core_data_ref(data));
+	value_set_data(s, value_new(s, 11, false), data);
+	for (slice_rewind(s); step(s, 2048, NULL, &known);) {
+		slices[s->digest_cursor.part]++;
+	}
+	assert_in_range(slices[DIGEST_BYTES], 128, 129);
+	assert_in_range(slices[DIGEST_HISTORIES], 128, 129);
+	state_free(s);
+}
+
+/* Get the second slice of the part, when each has one object or piece. */
+static Wire__StateSlice second_slice(struct state *s, enum digest_part part)
+{
+	Wire__StateSlice slice;
+	bool known;
+
+	for (slice_rewind(s); s->digest_cursor.part < part;) {
+		slice_skip_part(s);
+	}
+	assert_true(step(s, part == DIGEST_BYTES ? 2 : 1, NULL, &known)); /* the root costs 1 */
+	assert_true(slice_next(s, &slice));
+	assert_int_equal(slice.part, part);
+	return slice;
+}
+
+static void a_pass_begins_the_next_object_anew_if_one_is_removed_halfway(void **state)
+{
+	struct state *s = second_sample_new();
+	Wire__StateSlice slice = second_slice(s, DIGEST_BYTES);
+	Wire__TokenRevoke revoke = {.name = (char[]){"second"}};
+	uint64_t digest;
+
+	assert_int_equal(slice.first_piece, 1);
+	value_link(s, value_find(s, 11), s->values, (struct core_name){"value", 5}, 11);
+	value_remove(s, value_find(s, 11));
+	assert_true(slice_next(s, &slice));
+	assert_int_equal(slice.first, 12);
+	assert_int_equal(slice.first_piece, 0);
+
+	slice = second_slice(s, DIGEST_HISTORIES);
+	slice.size = 1;
+	assert_int_equal(slice.first_piece, 1);
+	history_drop_oldest(s, s->histories->all);
+	assert_true(slice_digest(s, &slice, true, &digest));
+	assert_true(slice_next(s, &slice));
+	assert_int_equal(slice.first_item, 2);
+	assert_int_equal(slice.first_piece, 1);
+	history_end(s, s->histories->all);
+	assert_true(slice_next(s, &slice));
+	assert_memory_equal(slice.first_name.data, "other", 5);
+	assert_int_equal(slice.first_item + slice.first_piece, 0);
+
+	assert_int_equal(second_slice(s, DIGEST_TOKENS).first, 22);
+	assert_int_equal(token_apply(s, &(struct session){0},
+				 WIRE_COMMAND(TOKEN_REVOKE, token_revoke, &revoke)),
+		ST_OK);
+	assert_true(slice_next(s, &slice));
+	assert_int_equal(slice.part, DIGEST_LEASES);
+
+	assert_int_equal(second_slice(s, DIGEST_LEASES).first, 32);
+	cluster_lease_end(s, s->leases->next, CLUSTER_LEASE_EXPIRED);
+	assert_false(slice_next(s, &slice));
+	state_free(s);
+}
+
+static void a_pass_ends_although_values_entries_and_leases_come_faster(void **state)
+{
+	struct state *s = second_sample_new();
+	unsigned slices = 0;
+	bool known;
+
+	for (slice_rewind(s); s->digest_cursor.part < DIGEST_BYTES;) {
+		slice_skip_part(s);
+	}
+	while (step(s, 1, NULL, &known)) {
+		assert_in_range(++slices, 1, 50);
+		state_skip(s, s->index + 1);
+		value_set_data(s, value_new(s, s->index, false), mixed_data());
+		add_entry(s, s->histories->all, mixed_data());
+		add_lease(s, s->index, FORMAT(16, "%u", slices));
+	}
+	state_free(s);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_digests_are_those_of_all_releases),
+		cmocka_unit_test(the_later_parts_have_the_digests_of_all_releases),
 		cmocka_unit_test(each_field_that_users_see_changes_the_digest_of_its_part),
 		cmocka_unit_test(a_part_of_a_later_release_has_no_digest),
 		DISK_TEST(jobs_on_disk_have_the_digests_of_jobs_in_memory),
 		DISK_TEST(a_slice_with_unreadable_jobs_has_no_digest_and_the_pass_goes_on),
 		cmocka_unit_test(a_pass_goes_on_behind_objects_that_are_removed),
 		DISK_TEST(a_pass_ends_although_a_queue_grows_faster),
+		cmocka_unit_test(each_piece_is_in_exactly_one_slice),
+		cmocka_unit_test(zeros_in_memory_equal_a_hole),
+		cmocka_unit_test(the_largest_value_and_entry_take_many_slices),
+		cmocka_unit_test(a_pass_begins_the_next_object_anew_if_one_is_removed_halfway),
+		cmocka_unit_test(a_pass_ends_although_values_entries_and_leases_come_faster),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -273,29 +273,11 @@ static Wire__SnapRecord *next_record(const struct wire_buf *b, size_t *at)
 		start + SNAP_RECORD_HEADER_BYTES);
 }
 
-/* Leases have no order. */
-static Wire__SnapRecord *find_lease(const struct wire_buf *b, uint64_t serial)
-{
-	for (size_t at = 0;;) {
-		Wire__SnapRecord *r = next_record(b, &at);
-
-		if (r->record_case == WIRE__SNAP_RECORD__RECORD_LEASE &&
-			r->lease->serial == serial) {
-			return r;
-		}
-		wire__snap_record__free_unpacked(r, NULL);
-	}
-}
-
 static void assert_same_records(const struct wire_buf *a, const struct wire_buf *b)
 {
 	for (size_t in_a = 0, in_b = 0; in_a < a->len || in_b < b->len;) {
 		Wire__SnapRecord *of_a = next_record(a, &in_a), *of_b = next_record(b, &in_b);
 
-		if (of_a->record_case == WIRE__SNAP_RECORD__RECORD_LEASE) {
-			wire__snap_record__free_unpacked(of_b, NULL);
-			of_b = find_lease(b, of_a->lease->serial);
-		}
 		assert_string_equal(message_difference(of_a, of_b), "");
 		message_note(of_a);
 		wire__snap_record__free_unpacked(of_a, NULL);

@@ -31,6 +31,8 @@ make_data() {
 	# shellcheck disable=SC2016 # the inner shell expands it
 	expect_failure bash -c 'exec <"$0"; read -r _; exit 1' "$(queue 3 "$1")"
 	hold "$1" 3 "$1"
+	ctl 3 token --http --name "$1" --allow read:cache/ >/dev/null
+	curl -sf --unix-socket "$(socket 3)" http://localhost/lock/acquire -d "{\"lock_id\":\"$1-leased\",\"lease_id\":\"$1\",\"ttl\":600}"
 	seq -f 'job %090g' 3000 >"$(queue 3 "$1-long")"
 }
 
