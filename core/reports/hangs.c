@@ -10,11 +10,13 @@
 #include "core/reports/conditions.h"
 #include "core/reports/reach.h"
 #include "core/reports/span.h"
+#include "core/store/store.h"
 
 /* Twice the default TTL: the wait for a machine that has died is no problem. */
 #define TOO_LONG_MS 10000u
 /* After an outage, or a pause of this process, old requests get the time between two checks. */
 #define CHECKS 2u
+#define SLOW_REPLICA_MS 3000u /* as on a server */
 
 static const struct {
 	const char *label;
@@ -72,7 +74,8 @@ static bool has_known_cause(const struct node *n, enum wait_kind kind)
 	switch (kind) {
 	case WAIT_STORE:
 		return conditions_any_member_has(n, PROBLEM_STORE_FAULT) ||
-		       conditions_any_member_has(n, PROBLEM_STORE_REPLICA_SLOW);
+		       conditions_any_member_has(n, PROBLEM_STORE_REPLICA_SLOW) ||
+		       upload_is_paced(n);
 	case WAIT_WRITE_BACK:
 		return conditions_any_member_has(n, PROBLEM_STORE_FAULT);
 	case WAIT_VALUE:
@@ -98,6 +101,20 @@ static void report(struct node *n, enum wait_kind kind, uint64_t age_ms)
 	core_problem_set(core_of_node(n), PROBLEM_REQUESTS_HANG, text);
 }
 
+/* A client sends a large value in small steps, none of which waits long on its server. */
+static void check_uploads(struct node *n, uint64_t age_ms)
+{
+	char text[128];
+
+	if (age_ms < SLOW_REPLICA_MS || !upload_is_paced(n)) {
+		core_problem_clear(core_of_node(n), PROBLEM_STORE_REPLICA_SLOW);
+		return;
+	}
+	(void)snprintf(text, sizeof text, "the status on node %" PRIu64 " lists the replicas",
+		n->link.server);
+	core_problem_set(core_of_node(n), PROBLEM_STORE_REPLICA_SLOW, text);
+}
+
 void hangs_check(struct node *n)
 {
 	const struct waits w = hangs_measure(n);
@@ -116,6 +133,9 @@ void hangs_check(struct node *n)
 			oldest = kind;
 			age_ms = w.age_ms[kind];
 		}
+	}
+	if (n->o.client) {
+		check_uploads(n, w.age_ms[WAIT_STORE]);
 	}
 	if (age_ms > 0) {
 		report(n, oldest, age_ms);

@@ -52,6 +52,7 @@ struct uploader {
 	size_t window_bytes;
 	uint64_t last_stale; /* uploads up to this number have begun on a former link */
 	uint64_t settled;
+	uint64_t confirmed_ms; /* when the last upload has succeeded */
 };
 
 struct store {

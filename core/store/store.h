@@ -104,6 +104,8 @@ void upload_take_view(struct node *n, const Wire__ServerView *w);
 void upload_turn(struct node *n);
 void upload_answered(struct node *n, const Wire__Uploaded *w, store_put_fn *done);
 void upload_link_ended(struct node *n);
+/* Do this client's uploads go on, at the pace of a slow replica? */
+bool upload_is_paced(const struct node *n);
 /* End the uploads of a former link, and those that the present server does not take. */
 void upload_fail_stranded(struct node *n, store_put_fn *done);
 /* The number up to which no upload of the live session is still to be referred to. */

@@ -13,6 +13,8 @@
 #define WINDOW_MIN_BYTES (64u << 10)
 #define WINDOW_MAX_BYTES (2u << 20)
 #define SLOW_MS 500
+/* An upload that takes longer makes the server report its slow replica, and the client hear it. */
+#define PACED_MS 6000
 
 struct upload {
 	struct stored_thing thing;
@@ -104,8 +106,16 @@ void upload_answered(struct node *n, const Wire__Uploaded *w, store_put_fn *done
 	} else {
 		all->window_bytes /= 2;
 	}
+	all->confirmed_ms = w->status == ST_OK ? n->now_ms : all->confirmed_ms;
 	upload_free(all, u);
 	done(n, &thing, (enum status)w->status);
+}
+
+bool upload_is_paced(const struct node *n)
+{
+	const uint64_t confirmed_ms = n->store->uploader.confirmed_ms;
+
+	return store_lags(n) && confirmed_ms != 0 && n->now_ms < confirmed_ms + PACED_MS;
 }
 
 void upload_link_ended(struct node *n)

@@ -41,6 +41,20 @@ small_work() { # MACHINE NUMBER
 	ctl lock run --once-per day "report$2" true
 }
 
+# It takes 14 seconds, and no step of it waits long on the server.
+a_large_value_of_the_client_is_no_hang() {
+	local writer
+	head -c 2800000 /dev/urandom >large
+	dd if=large of="$(value c1 large)" bs=4M conv=fsync status=none &
+	writer=$!
+	appears c1 store_replica_slow "store: on .*: the status on node 1 lists the replicas"
+	while kill -0 "$writer" 2>/dev/null; do
+		does_not_report c1 requests_hang
+		sleep 0.5
+	done
+	wait "$writer"
+}
+
 # Checks J42.
 only_the_writers_of_bulk_wait_for_a_slow_replica() {
 	local machine=${1:-1} i writer
@@ -56,6 +70,7 @@ only_the_writers_of_bulk_wait_for_a_slow_replica() {
 	# One command of Redis takes 4 seconds on this link. Nobody else waits.
 	head -c 800000 /dev/zero | ctl queue push --whole large
 	appears 1 store_replica_slow "store: on node 1, .*: $(name_of 2)"
+	[ "$machine" = 1 ] || a_large_value_of_the_client_is_no_hang
 	write_bulk "$machine" &
 	writer=$!
 	wait_until 30 test -e "$(value "$machine" bulk2)"
