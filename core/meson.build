@@ -267,6 +267,8 @@ core_sources = files(
   'state/work.c',
   'status.c',
   'store/bypassed.c',
+  'store/check.c',
+  'store/references.c',
   'store/remote.c',
   'store/route.c',
   'store/store.c',

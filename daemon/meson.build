@@ -68,7 +68,6 @@ io_sources = files(
   'net/redis/replicas.c',
   'net/redis/sentinel.c',
   'net/redis/servers.c',
-  'net/redis/streams.c',
   'net/redis/tls.c',
   'server/commits.c',
   'server/due.c',

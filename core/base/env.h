@@ -154,6 +154,10 @@ struct env {
 	/* Fetch one part. node_store_got() follows with this request number, when the store can be
 	 * reached. */
 	void (*store_get)(void *ctx, uint64_t request, const struct store_key *key, uint32_t part);
+	/* Ask whether the store has `len` bytes of a part. node_store_checked() follows once, when
+	 * the store can be reached. Fetches have other request numbers. */
+	void (*store_check)(void *ctx, uint64_t request, const struct store_key *key, uint32_t part,
+		uint32_t len);
 	/* Cancel a fetch: no answer is needed any more. */
 	void (*store_forget)(void *ctx, uint64_t request);
 	/* Delete one part, or all. This also ends a put that is under way. The request may get

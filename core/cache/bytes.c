@@ -18,7 +18,6 @@
  */
 #include <utlist.h>
 
-#include "include/coordfs/problem.h"
 #include "core/cache/internal.h"
 #include "core/store/store.h"
 #include "core/state/values/data.h"
@@ -129,7 +128,7 @@ static void is_over(struct cache_copy *c)
 	forget_fetches(c);
 	c->lost = !is_whole(c);
 	if (c->lost && c->line != NULL && !c->node->o.client) {
-		core_problem_occurred(core_of_node(c->node), PROBLEM_STORE_MISSING, NULL);
+		store_note_missing(c->node);
 	}
 	if (c->line != NULL) {
 		line_queue(c->node, c->line);

@@ -106,15 +106,26 @@ bool node_member_is_live(const struct node *n, uint64_t member)
 	return s != NULL && reach_state(n, s) == MEMBER_LIVE;
 }
 
+static bool misses_bytes(const struct node *n, uint64_t machine)
+{
+	return conditions_detail(n, machine, PROBLEM_STORE_MISSING) != NULL;
+}
+
 void health_frame(struct node *n, uint64_t from, Wire__Health *w)
 {
+	bool has_missed;
+
 	if (!n->o.client && w->node == 0) { /* from a client of this server */
 		w->node = from;
 		node_send_to_members(n, WIRE_FRAME(HEALTH, health, w));
 	} else if (!n->o.client && w->node == from) {
 		health_relay_send(n, w);
 	}
+	has_missed = misses_bytes(n, w->node);
 	conditions_from_wire(n, w, n->now_ms + FORGET_MS);
+	if (!has_missed && misses_bytes(n, w->node)) {
+		store_check_soon(n);
+	}
 	progress_from_wire(n, w, n->now_ms + FORGET_MS);
 	reach_from_wire(n, w);
 }

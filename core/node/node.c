@@ -214,6 +214,7 @@ void node_replace_state(struct node *n, struct state *fresh)
 	}
 	commands_restored(n);
 	cluster_leases_restored(n);
+	store_check_soon(n); /* the one that is under way has not seen how jobs have moved */
 	queues_restored(n);
 	caches_restored(n);
 	if (n->o.client && n->lease.session != session) { /* as in on_session() */
@@ -733,6 +734,16 @@ void node_store_put_done(struct node *n, const struct stored_thing *thing, enum 
 void node_store_got(struct node *n, uint64_t request, const void *data, size_t len)
 {
 	store_got(n, request, data, len);
+}
+
+void node_store_checked(struct node *n, uint64_t request, bool found)
+{
+	store_checked(n, request, found);
+}
+
+void node_store_changed(struct node *n)
+{
+	store_changed(n);
 }
 
 bool node_expects_stored(const struct node *n, const struct stored_thing *thing)

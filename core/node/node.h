@@ -111,6 +111,9 @@ bool node_can_wait_for_server(const struct node *n);
 void node_store_put_done(struct node *n, const struct stored_thing *thing, enum status st);
 /* `data` NULL: the store does not have it. */
 void node_store_got(struct node *n, uint64_t request, const void *data, size_t len);
+void node_store_checked(struct node *n, uint64_t request, bool found);
+/* The store has another master, or one has restarted. */
+void node_store_changed(struct node *n);
 void node_store_listed(struct node *n, const struct stored_thing *things, size_t count, bool more);
 
 /* --- the operator --------------------------------------------------------------------------- */

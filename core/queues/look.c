@@ -12,7 +12,6 @@
  */
 #include <utlist.h>
 
-#include "include/coordfs/problem.h"
 #include "core/queues/internal.h"
 #include "core/state/access.h"
 #include "core/store/store.h"
@@ -311,8 +310,7 @@ static void complete(struct core_look *look)
 			look->messages[i].len = 0;
 			look->messages[page->n++] = look->messages[i];
 			if (!look->of_backup) {
-				core_problem_occurred(
-					core_of_node(look->node), PROBLEM_STORE_MISSING, NULL);
+				store_note_missing(look->node);
 			}
 		}
 	}

@@ -3,8 +3,8 @@
  */
 #include <utlist.h>
 
-#include "include/coordfs/problem.h"
 #include "core/queues/pop.h"
+#include "core/store/store.h"
 
 static void count_remove(struct count **set, uint64_t queue)
 {
@@ -63,7 +63,7 @@ void queues_result(struct node *n, uint64_t seq, enum status st)
 			TRACE(&n->o.raft.trace, TRACE_ERROR, "store.missing",
 				"queue=%" PRIu64 " id=%" PRIu64 " attempt=%" PRIu32, p->queue,
 				p->id, p->attempt);
-			core_problem_occurred(core_of_node(n), PROBLEM_STORE_MISSING, NULL);
+			store_note_missing(n);
 		}
 	}
 	ended(n, e);

@@ -239,10 +239,12 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"a message or value was not found in Redis",
 		"give all nodes the same --store. If Redis has lost data, copy the missing keys "
 		"from its backup, and requeue the dead letters. Do not replace its data by the "
-		"backup: that loses all newer bytes",
+		"backup: that loses all newer bytes. After a failover, the former master has the "
+		"keys until it becomes a replica. Remove what cannot be brought back",
 		.see = "reference/redis.md#lost-bytes",
-		.cause = "within `--worry-after`, Redis lacked a message or a value, or a node "
-			 "without `--store` needed it"},
+		.cause = "Redis lacks the bytes of jobs, values or former values. Or within "
+			 "`--worry-after`, a client or a node without `--store` could not get such "
+			 "bytes"},
 	[PROBLEM_NO_EXIT_STATUS] = {"no_exit_status", "kernel", "node", PROBLEM_CRITICAL,
 		SEEN_BY_MACHINE, "CoordfsNoExitStatus", "0s",
 		"coordd cannot learn the exit status of a worker that closes its queue before it "

@@ -4,6 +4,7 @@
 #ifndef COORDFS_STORE_INTERNAL_H
 #define COORDFS_STORE_INTERNAL_H
 
+#include "core/store/references.h"
 #include "core/store/store.h"
 
 enum sweep_step {
@@ -24,6 +25,33 @@ struct sweep {
 	uint64_t file;  /* then the next value is one after this */
 	uint64_t listed_ms;
 	uint64_t led_term; /* the last term in which this node has led */
+};
+
+enum check_step {
+	CHECK_RESTS,
+	CHECK_WALKS,      /* the next slice is due */
+	CHECK_ASKS,       /* the store has not answered for the whole slice */
+	CHECK_CATCHES_UP, /* with the log, before it believes that parts are missing */
+};
+
+struct check {
+	enum check_step step;
+	bool is_wanted;  /* there is a reason to check that is newer than `begun_ms` */
+	bool has_counts; /* the last whole check has found something missing */
+	uint64_t begun_ms, due_ms;
+	uint64_t again_ms; /* store_changed(); 0: no repetition is due */
+	struct references references;
+	uint64_t missing[REFERRERS_]; /* so far */
+	uint64_t last_counted;        /* the number of a referrer; 0: none yet */
+	/* Of the slice: */
+	bool is_last;
+	uint64_t first_request;
+	size_t unanswered;
+	bool has_misses;
+	bool is_missed[REFERENCES_MAX];
+	uint64_t asked_in;  /* the incarnation that has called node->ask_commit(); 0: none */
+	uint64_t question;  /* its result */
+	uint64_t committed; /* its answer, or 0 */
 };
 
 /* The count of bypassed.c. */
@@ -65,6 +93,7 @@ struct store {
 	struct late_drop *late; /* utlist; owned */
 	size_t n_late;
 	struct sweep sweep;
+	struct check check;
 	struct uploader uploader;
 	struct bypassed bypassed;
 	bool unreplicated; /* store_hear_unreplicated() */
@@ -85,6 +114,7 @@ void sweep_tick(struct node *n);
 /* The first queue with this serial or a later one; NULL: none. */
 const struct queue *store_queue_from(const struct node *n, uint64_t serial);
 
+void check_tick(struct node *n);
 void bypassed_tick(struct node *n);
 
 #endif

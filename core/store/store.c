@@ -172,6 +172,7 @@ void store_tick(struct node *n)
 		late_free(n, d);
 	}
 	sweep_tick(n);
+	check_tick(n);
 	bypassed_tick(n);
 }
 
@@ -198,6 +199,7 @@ void store_event(struct node *n, const struct queue_event *e)
 	if (n->env->store_put == NULL) {
 		return;
 	}
+	references_event(&n->store->check.references, e);
 	if ((e->kind == QUEUE_ACKED || e->kind == QUEUE_LEFT) && is_stored(&e->stored)) {
 		drop(n, &e->stored);
 	} else if (e->kind == QUEUE_REMOVED && e->queue->messages.depth > 0) {
@@ -303,6 +305,7 @@ void store_fini(struct node *n)
 		late_free(n, n->store->late);
 	}
 	upload_fini(n);
+	references_fini(&n->store->check.references);
 	free(n->store->sweep.marks);
 	free(n->store);
 }

@@ -91,6 +91,14 @@ uint64_t store_bypassed_bytes(const struct node *n);
 void store_tick(struct node *n);
 void store_fini(struct node *n);
 
+/* check.c: whether the store has all that the state refers to. */
+void store_check_soon(struct node *n);
+/* The store has another master, or one has restarted. */
+void store_changed(struct node *n);
+void store_checked(struct node *n, uint64_t request, bool found);
+/* A read has failed, because the store lacks bytes that the state refers to. */
+void store_note_missing(struct node *n);
+
 /* remote.c: a client's fetches. */
 void store_remote_turn(struct node *n);
 /* The client has a new link. */

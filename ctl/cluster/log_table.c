@@ -523,6 +523,10 @@ const struct log_row log_rows[] = {
 		"do nothing during a start or a failover of Redis. Otherwise remove the cause that "
 		"text= names",
 		.see = "reference/redis.md#failures"},
+	{"store.check_reads", "warning",
+		"Redis refuses HSTRLEN, so coordd reads all bytes to check that Redis has them",
+		"give the user of coordd the right `+hstrlen`",
+		.see = "reference/redis.md#lost-bytes"},
 	{"store.credentials", "warning",
 		"the changed password or certificates for Redis cannot be used. The former ones "
 		"stay valid",

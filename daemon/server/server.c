@@ -80,6 +80,16 @@ static void on_store_got(void *ctx, uint64_t request, const void *data, size_t l
 	node_store_got(server_input(ctx), request, data, len);
 }
 
+static void on_store_checked(void *ctx, uint64_t request, bool found)
+{
+	node_store_checked(server_input(ctx), request, found);
+}
+
+static void on_store_changed(void *ctx)
+{
+	node_store_changed(server_input(ctx));
+}
+
 static void on_store_listed(void *ctx, const struct stored_thing *things, size_t n, bool more)
 {
 	node_store_listed(server_input(ctx), things, n, more);
@@ -284,16 +294,12 @@ static void report_store(struct core *c, struct redis *redis)
 	const struct redis_problems problems = redis_servers_problems(&servers);
 
 	for (const struct redis_problem *p = problems.at; p < problems.at + REDIS_PROBLEMS; p++) {
-		const bool is_event = p->what == PROBLEM_STORE_MISSING; /* it ends by itself */
-
 		if (p->detail[0] != '\0') {
-			(is_event ? core_problem_occurred : core_problem_set)(
-				c, p->what, p->detail);
-		} else if (!is_event) {
+			core_problem_set(c, p->what, p->detail);
+		} else {
 			core_problem_clear(c, p->what);
 		}
 	}
-	redis_forget_failovers(redis);
 	core_certificate_expires(c, CORE_CERTIFICATE_STORE, redis_certificate_end(redis));
 }
 
@@ -584,8 +590,12 @@ static int open_peers(struct server *s, char *err, size_t err_size)
 
 static void open_store(struct server *s)
 {
-	const struct redis_events events = {
-		.ctx = s, .put = on_store_put, .got = on_store_got, .listed = on_store_listed};
+	const struct redis_events events = {.ctx = s,
+		.put = on_store_put,
+		.got = on_store_got,
+		.checked = on_store_checked,
+		.changed = on_store_changed,
+		.listed = on_store_listed};
 	struct redis_options o = {.url = s->o.store, .tls = s->o.store_tls, .trace = s->o.trace};
 
 	if (s->o.store != NULL) {

@@ -162,6 +162,12 @@ static void env_store_get(void *ctx, uint64_t request, const struct store_key *k
 	redis_get(((struct server *)ctx)->redis, request, key, part);
 }
 
+static void env_store_check(
+	void *ctx, uint64_t request, const struct store_key *key, uint32_t part, uint32_t len)
+{
+	redis_check(((struct server *)ctx)->redis, request, key, part, len);
+}
+
 static void env_store_forget(void *ctx, uint64_t request)
 {
 	struct server *s = ctx;
@@ -249,6 +255,7 @@ void server_make_env(struct server *s)
 	if (s->o.store != NULL) {
 		s->env.store_put = env_store_put;
 		s->env.store_get = env_store_get;
+		s->env.store_check = env_store_check;
 		s->env.store_forget = env_store_forget;
 		s->env.store_drop = env_store_drop;
 		s->env.store_list = env_store_list;

@@ -7,7 +7,8 @@
  * that was not answered. A drop may be lost.
  *
  * The store must have everything that the newest state refers to, as it was pushed (jobs_check.c)
- * or written (values_check.c). Once the faults have stopped, it must have nothing else.
+ * or written (values_check.c). Once the faults have stopped, it must have nothing else. So no
+ * node may report that something is missing, although it checks that after each listing.
  */
 #include "tests/sim/sim.h"
 
@@ -17,6 +18,7 @@
 
 #include "core/state/values/data.h"
 #include "core/state/history/history.h"
+#include "include/coordfs/problem.h"
 
 #define LIST_MAX 40
 #define SWEEP_MS 500
@@ -51,7 +53,8 @@ struct request {
 	uint32_t life;
 	uint64_t number;
 	uint32_t part;
-	bool silent; /* a repeated put, which gets no answer */
+	uint32_t least_len; /* of a check */
+	bool silent;        /* a repeated put, which gets no answer */
 	size_t n;
 	uint32_t lens[]; /* followed by the bytes of all parts */
 };
@@ -250,6 +253,33 @@ static void env_forget(void *ctx, uint64_t number)
 	(void)number;
 }
 
+/* --- check ---------------------------------------------------------------------------------- */
+
+static void checked(struct sim *s, struct sim_event *e)
+{
+	node_store_checked(s->nodes[e->node].node, e->a, e->data != NULL);
+}
+
+static void check_arrives(struct sim *s, struct sim_event *e)
+{
+	const struct request *r = e->data;
+	const struct part *p = find(s, &r->key, r->part);
+
+	answer(s, r, checked, p != NULL && p->len >= r->least_len ? "" : NULL, 1);
+}
+
+static void env_check(
+	void *ctx, uint64_t number, const struct store_key *key, uint32_t part, uint32_t len)
+{
+	struct sim_node *n = ctx;
+	struct request r = request_of(n, key);
+
+	r.number = number;
+	r.part = part;
+	r.least_len = len;
+	(void)sent(n->sim, &r, sizeof r, check_arrives, arrival_us(n->sim));
+}
+
 /* --- drop ----------------------------------------------------------------------------------- */
 
 static void part_free(struct sim *s, struct part *p)
@@ -292,8 +322,14 @@ static void env_drop(void *ctx, const struct store_key *key, uint32_t part)
 
 static void listed(struct sim *s, struct sim_event *e)
 {
-	node_store_listed(
-		s->nodes[e->node].node, e->data, e->len / sizeof(struct stored_thing), e->a != 0);
+	struct node *n = s->nodes[e->node].node;
+	const char *missing = core_problem_detail(node_core(n), PROBLEM_STORE_MISSING);
+
+	if (missing != NULL && strstr(missing, "job") != NULL) {
+		sim_fail(s, "store", "node %" PRIu32 " misses %s", e->node, missing);
+	}
+	node_store_changed(n);
+	node_store_listed(n, e->data, e->len / sizeof(struct stored_thing), e->a != 0);
 }
 
 static void list_arrives(struct sim *s, struct sim_event *e)
@@ -357,6 +393,7 @@ void store_env(struct sim_node *n)
 	}
 	n->env.store_put = env_put;
 	n->env.store_get = env_get;
+	n->env.store_check = env_check;
 	n->env.store_forget = env_forget;
 	n->env.store_drop = env_drop;
 	n->env.store_list = env_list;

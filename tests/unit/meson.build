@@ -75,6 +75,7 @@ unit_tests = [
   ['node/cache_losses', 'core', [], node_world],
   ['node/cache_room', 'core', [], node_world],
   ['node/store_route', 'core'],
+  ['node/store_check', 'core', [], node_world],
   ['node/cache_stored', 'core', [], node_world],
   ['node/cache_links', 'core', [], node_world],
   ['node/cache_node', 'core', [], node_world],

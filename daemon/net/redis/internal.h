@@ -27,6 +27,10 @@ struct redis_op {
 	enum redis_op_state state;
 	struct store_key key;
 	uint64_t request; /* of a get */
+	uint32_t part;
+	bool checks;   /* a get that only tells whether the part has `least_len` bytes */
+	bool measures; /* it asks with HSTRLEN */
+	uint32_t least_len;
 	uint16_t slot;
 	bool forgotten; /* the result is not wanted any more; in SENT, the reply is still awaited */
 	bool busy;      /* a server has answered it with a temporary error, or not at all */
@@ -38,8 +42,8 @@ struct redis_op {
 	unsigned hops;      /* how many redirections were followed */
 	char *command;      /* owned: redisFreeCommand() */
 	size_t len;
-	struct redis_position before; /* of an answered put: its master wrote it after this */
-	struct redis_link *link;      /* borrowed: SENT, COPIES */
+	uint64_t before;         /* of an answered put: its master wrote it after this offset */
+	struct redis_link *link; /* borrowed: SENT, COPIES */
 	struct redis_op *prev, *next; /* redis->ops[state] */
 	UT_hash_handle hh;            /* redis->puts by key.thing, redis->gets by request */
 };
@@ -54,6 +58,7 @@ struct redis_map {
 	bool asking;
 	uint64_t asked_ms;
 	uint64_t question; /* number of the last CLUSTER SLOTS: older replies are ignored */
+	bool changed;      /* some keys have another server since the last tick */
 	bool stale;        /* the map may be outdated: ask again */
 };
 
@@ -73,11 +78,11 @@ struct redis {
 	struct redis_op *ops[REDIS_OP_STATES_]; /* utlists, by state; owned */
 	struct redis_op *puts;                  /* uthash */
 	struct redis_op *gets;                  /* uthash */
-	struct redis_stream *streams;           /* uthash; owned */
 	size_t n_drops;
 	uint64_t last_copy;
 	uint64_t lags_until_ms; /* redis_lags() */
 	uint64_t well_ms;       /* when all masters were last seen to serve */
+	bool hides_lengths;     /* a server has refused HSTRLEN since the last new connection */
 	bool down;              /* store.down was traced */
 	char trouble[256];      /* the last one of any server */
 	uint64_t checked_ms;    /* when all servers were last checked */
@@ -153,13 +158,5 @@ const struct redis_link *redis_sentinel_link(const struct redis *r, size_t numbe
  * not are asked at once, and their answers call redis_start_waiting(). */
 bool redis_sentinels_confirm(struct redis *r, uint64_t since_ms);
 void redis_start_waiting(struct redis *r);
-
-/* --- redis/streams.c -------------------------------------------------------------------------- */
-
-void redis_streams_note_put(struct redis *r, const struct redis_position *before);
-/* The replica has become this master: set master->stale if it has not caught up before. */
-void redis_streams_judge(struct redis_link *master, const struct redis_replica *replica);
-void redis_streams_tick(struct redis *r);
-void redis_streams_fini(struct redis *r);
 
 #endif

@@ -397,8 +397,10 @@ static void on_server(void *arg, const redisReply *reply)
 {
 	struct redis_link *l = arg;
 	const char *id = reply != NULL ? redis_info_field(reply, "run_id") : "";
+	const char *run_id = FORMAT(REDIS_RUN_ID_BYTES, "%.*s", (int)strcspn(id, " \r\n"), id);
 
-	(void)snprintf(l->run_id, sizeof l->run_id, "%.*s", (int)strcspn(id, " \r\n"), id);
+	l->changed = l->changed || run_id[0] == '\0' || strcmp(run_id, l->run_id) != 0;
+	(void)snprintf(l->run_id, sizeof l->run_id, "%s", run_id);
 }
 
 static struct redis_stream_id stream_in(const redisReply *info, const char *field)
@@ -441,8 +443,7 @@ static void take_syncs(struct redis_link *l, const redisReply *info)
 			return;
 		}
 		if (redis_sync_parse(value, addr)) {
-			redis_replicas_note_sync(
-				&l->replicas, addr, l->run_id, &l->stream, uv_now(l->loop));
+			redis_replicas_note_sync(&l->replicas, addr, l->run_id, uv_now(l->loop));
 		}
 	}
 }
@@ -450,23 +451,22 @@ static void take_syncs(struct redis_link *l, const redisReply *info)
 static void on_replication(void *arg, const redisReply *reply)
 {
 	struct redis_link *l = arg;
+	struct redis_stream_id stream;
 
 	if (reply != NULL) {
 		take_info_of_replica(l, reply);
 	}
 	if (reply == NULL || strncmp(redis_info_field(reply, "role"), "master", 6) != 0) {
-		l->stream = l->promoted_at.stream = (struct redis_stream_id){0};
+		l->former_stream = (struct redis_stream_id){0};
 		return;
 	}
-	l->stream = stream_in(reply, "master_replid");
-	if (redis_info_field(reply, "repl_backlog_active")[0] == '0') {
-		/* The offset may stand still, and the first replica begins a new stream. */
-		l->stream = (struct redis_stream_id){0};
+	stream = stream_in(reply, "master_replid");
+	if (strcmp(stream.text, l->stream.text) != 0) {
+		l->stream = stream;
+		l->changed = true;
+		l->replicas.recorded = false;
 	}
-	l->promoted_at.stream = stream_in(reply, "master_replid2");
-	/* Redis names the first byte that the replica has not got. */
-	l->promoted_at.offset =
-		strtoull(redis_info_field(reply, "second_repl_offset"), NULL, 10) - 1;
+	l->former_stream = stream_in(reply, "master_replid2");
 	take_syncs(l, reply);
 }
 

@@ -100,10 +100,10 @@ struct redis_link {
 	 * replicas before it is acknowledged. */
 	bool paired;
 	struct redis_replicas replicas;
-	struct redis_stream_id stream;     /* that it writes as a master */
-	struct redis_position promoted_at; /* how far it has followed its former master */
-	bool stale;           /* it has taken over without acknowledged puts (streams.c) */
-	uint64_t alone_ms;    /* uv_now(): since when its replicas cannot confirm; 0: they can */
+	struct redis_stream_id stream;        /* that it writes as a master, or has last written */
+	struct redis_stream_id former_stream; /* that it has followed before its promotion */
+	bool changed;      /* it is another process, or writes another stream; map.c resets this */
+	uint64_t alone_ms; /* uv_now(): since when its replicas cannot confirm; 0: they can */
 	uint64_t lacks_bytes; /* it is full until it has so much room; 0: it is not full */
 	/* uv_now(), for each kind of request: the server has refused the last one, and gets the
 	 * next one then; 0: it has not (redis.c). */

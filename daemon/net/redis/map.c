@@ -100,6 +100,7 @@ static bool take_range(struct redis *r, const struct redis_link *from, const red
 	}
 	l = link_to(r, range.addr);
 	for (unsigned i = range.first; i <= range.last; i++) {
+		r->map.changed = r->map.changed || r->map.by_slot[i] != l;
 		r->map.by_slot[i] = l;
 	}
 	return l != NULL;
@@ -230,6 +231,10 @@ void redis_map_tick(struct redis *r)
 
 	DL_FOREACH (r->map.links, l) {
 		redis_link_tick(l);
+		if (l->changed && l->step == LINK_UP && !l->replica) {
+			l->changed = false;
+			r->map.changed = true;
+		}
 	}
 	if ((r->map.stale || !r->map.known) && uv_now(r->loop) >= r->map.asked_ms + pause_ms) {
 		ask_somebody(r);
@@ -316,6 +321,7 @@ struct redis_link *redis_map_redirected(
 		redis_addr_complete(to->addr, from->addr, addr) ? link_to(r, addr) : NULL;
 
 	if (!to->ask) {
+		r->map.changed = true;
 		r->map.by_slot[to->slot] = l;
 		r->map.stale = true;
 	}

@@ -61,9 +61,10 @@ struct redis_servers redis_overview(const struct redis *r)
 		}
 		s = add_link(&servers, l, REDIS_MASTER);
 		s->unreplicated = redis_is_alone_for(r, l, REDIS_DOWN_MS);
-		s->stale = l->stale;
 		LL_FOREACH (l->replicas.all, replica) {
-			add_replica(&servers, r, l, replica);
+			if (!redis_replica_is_double(&l->replicas, replica)) {
+				add_replica(&servers, r, l, replica);
+			}
 		}
 	}
 	for (size_t i = 0; (l = redis_sentinel_link(r, i)) != NULL; i++) {

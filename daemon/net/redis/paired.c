@@ -3,10 +3,10 @@
  *
  * A master whose replica has taken over looks like one that never had it. DIR/redis-replicated has
  * a line "MASTER" for each, and a line "MASTER REPLICA LISTED_BY" for each of its replicas. The
- * words "dead", "answered" and "behind OFFSET STREAM" may follow; 0.7.0 ignores them. The operator
- * removes the file to accept the copies that are left.
+ * words "dead", "answered", "id RUN_ID" and "behind 0 STREAM" may follow; older releases ignore
+ * those that they do not know, and need the 0. The operator removes the file to accept the copies
+ * that are left.
  */
-#include <inttypes.h>
 #include <limits.h>
 #include <utlist.h>
 
@@ -18,6 +18,7 @@
 #define NAME "redis-replicated"
 #define DEAD " dead"
 #define ANSWERED " answered"
+#define ID " id "
 #define BEHIND " behind "
 
 static void add_line(struct wire_buf *text, const char *line)
@@ -27,39 +28,41 @@ static void add_line(struct wire_buf *text, const char *line)
 }
 
 /* ROLE tells the rest. */
-static void add_replica(const struct redis *redis, struct redis_replicas *set, const char *text)
+static void add_replica(struct redis_link *master, const char *text)
 {
 	const size_t len = strcspn(text, " ");
 	const char *rest = text + len + (text[len] == ' ');
 	const char *behind = strstr(rest, BEHIND);
-	struct redis_replica *r =
-		redis_replicas_add(set, FORMAT(RAFT_ADDR_MAX, "%.*s", (int)len, text));
+	const char *id = strstr(rest, ID);
+	struct redis_replica *r = redis_replicas_add(
+		&master->replicas, FORMAT(RAFT_ADDR_MAX, "%.*s", (int)len, text));
 
 	(void)snprintf(r->listed_by, sizeof r->listed_by, "%.*s", (int)strcspn(rest, " "), rest);
-	r->seen_ms = uv_now(redis->loop);
+	r->seen_ms = uv_now(master->loop);
 	r->dead = strstr(rest, DEAD) != NULL;
 	r->has_answered = strstr(rest, ANSWERED) != NULL;
+	r->is_sure = id != NULL && sscanf(id, ID "%40s", r->run_id) == 1;
 	r->behind = behind != NULL;
 	if (r->behind) { /* the stream may be unknown */
-		(void)sscanf(behind, BEHIND "%" SCNu64 " %40s", &r->missed.offset,
-			r->missed.stream.text);
+		(void)sscanf(behind, BEHIND "%*s %40s", master->stream.text);
 	}
 }
 
-static void add_line_of(struct wire_buf *text, const char *master, const struct redis_replica *r)
+static void add_line_of(
+	struct wire_buf *text, const struct redis_link *master, const struct redis_replica *r)
 {
-	const char *behind =
-		FORMAT(128, BEHIND "%" PRIu64 " %s", r->missed.offset, r->missed.stream.text);
+	const char *id = FORMAT(64, ID "%s", r->run_id);
+	const char *behind = FORMAT(64, BEHIND "0 %s", master->stream.text);
 
-	add_line(text, FORMAT(2 * RAFT_ADDR_MAX + 256, "%s %s %s%s%s%s", master, r->addr,
+	add_line(text, FORMAT(2 * RAFT_ADDR_MAX + 256, "%s %s %s%s%s%s%s", master->addr, r->addr,
 			       r->listed_by, r->dead ? DEAD : "", r->has_answered ? ANSWERED : "",
-			       r->behind ? behind : ""));
+			       r->is_sure ? id : "", r->behind ? behind : ""));
 }
 
-/* Append the lines of other masters to `others`, and add the replicas of `addr` to `set`. Does the
- * file have `addr`? */
-static bool read_file(const struct redis *r, const char *addr, struct wire_buf *others,
-	struct redis_replicas *set)
+/* Append the lines of other masters to `others`, and add the replicas of `addr` to `master`. Does
+ * the file have `addr`? */
+static bool read_file(
+	const struct redis *r, const char *addr, struct wire_buf *others, struct redis_link *master)
 {
 	char path[PATH_MAX], err[1];
 	CLEANUP(textfile_fini) struct textfile f = {NAME, path, err, sizeof err};
@@ -76,8 +79,8 @@ static bool read_file(const struct redis *r, const char *addr, struct wire_buf *
 			found = true;
 		} else if (strncmp(line, addr, len) != 0 || line[len] != ' ') {
 			add_line(others, line);
-		} else if (set != NULL) {
-			add_replica(r, set, line + len + 1);
+		} else if (master != NULL) {
+			add_replica(master, line + len + 1);
 		}
 	}
 	return found;
@@ -87,7 +90,7 @@ void redis_paired_load(const struct redis *r, struct redis_link *l)
 {
 	CLEANUP(wire_buf_fini) struct wire_buf others = {0};
 
-	if (read_file(r, l->addr, &others, l->replicas.all == NULL ? &l->replicas : NULL)) {
+	if (read_file(r, l->addr, &others, l->replicas.all == NULL ? l : NULL)) {
 		l->paired = true;
 	}
 }
@@ -104,10 +107,9 @@ void redis_paired_save(const struct redis *r, struct redis_link *l)
 	(void)read_file(r, l->addr, &text, NULL); /* its lines are replaced */
 	add_line(&text, l->addr);
 	LL_FOREACH (l->replicas.all, replica) {
-		add_line_of(&text, l->addr, replica);
+		add_line_of(&text, l, replica);
 	}
 	wire_buf_append(&text, "", 1);
-	l->replicas.missed_more = false;
 	l->replicas.recorded =
 		identity_store_text(r->o.dir, NAME, (const char *)text.data, err, sizeof err) == 0;
 }

@@ -35,6 +35,9 @@
  * Arbitrary. */
 #define DROPS_MAX 65536u
 #define LIST_COUNT "500"
+#define PART_DIGITS_MAX 12
+/* Checks repeat while parts are missing, and seldom make a new connection for that. Arbitrary. */
+#define TRUSTED_BY_CHECKS_MS 60000
 
 /* --- operations ----------------------------------------------------------------------------- */
 
@@ -59,6 +62,19 @@ static struct redis_op *op_new(struct redis *r, enum redis_op_kind kind,
 	op->slot = redis_slot(argv[1], lens[1]);
 	DL_APPEND(r->ops[REDIS_OP_WAITS], op);
 	return op;
+}
+
+/* Create a command such as "HGET": a word, the key, a part. */
+static struct redis_op *op_of_part(struct redis *r, enum redis_op_kind kind, const char *word,
+	const struct store_key *key, uint32_t part)
+{
+	char name[REDIS_KEY_MAX];
+	char field[PART_DIGITS_MAX];
+	const char *argv[] = {word, name, field};
+	const size_t lens[] = {strlen(word), redis_key_format(key, name),
+		(size_t)snprintf(field, sizeof field, "%" PRIu32, part)};
+
+	return op_new(r, kind, key, part == STORE_ALL_PARTS ? 2 : 3, argv, lens);
 }
 
 /* Mark as forgotten: its result is not wanted any more. */
@@ -108,8 +124,7 @@ static void put_ends(struct redis_op *op, enum status st)
 	struct redis *r = op->redis;
 
 	if (st == ST_OK) {
-		redis_streams_note_put(r, &op->before);
-		redis_replicas_note_put(&op->link->replicas, &op->before);
+		redis_replicas_note_put(&op->link->replicas, op->before);
 	}
 	op_free(op);
 	r->events.put(r->events.ctx, &thing, st);
@@ -151,6 +166,20 @@ static void start(struct redis_op *op)
 		redis_link_ask_role(l);
 	}
 	send_to(op, l);
+}
+
+static void start_check(struct redis *r, uint64_t request, const struct store_key *key,
+	uint32_t part, uint32_t len, bool measures)
+{
+	struct redis_op *op = op_of_part(r, REDIS_GET, measures ? "HSTRLEN" : "HGET", key, part);
+
+	op->request = request;
+	op->part = part;
+	op->checks = true;
+	op->measures = measures;
+	op->least_len = len;
+	HASH_ADD(hh, r->gets, request, sizeof op->request, op);
+	start(op);
 }
 
 void redis_start_waiting(struct redis *r)
@@ -315,8 +344,6 @@ static void check_replicas(struct redis *r)
 	struct redis_link *l;
 
 	DL_FOREACH (r->map.links, l) {
-		/* Only here: a write of the file with each put would hold up the loop. */
-		l->replicas.recorded = l->replicas.recorded && !l->replicas.missed_more;
 		redis_paired_save(r, l);
 		if (l->alone_ms != 0 && !l->replica) {
 			ask_for_copies(l, r);
@@ -414,7 +441,7 @@ static void refused(struct redis_op *op, const char *text)
 static bool may_be_replaced(const struct redis_op *op)
 {
 	return !op->redis->map.cluster && op->redis->sentinels == NULL && op->link->alone_ms != 0 &&
-	       op->link->begun_ms + CHECK_MS <= op->missed_ms;
+	       op->link->begun_ms + (op->checks ? TRUSTED_BY_CHECKS_MS : CHECK_MS) <= op->missed_ms;
 }
 
 /* A former master lacks what other nodes have put into the new one. So a part is missing only if
@@ -422,26 +449,52 @@ static bool may_be_replaced(const struct redis_op *op)
 static void got(struct redis_op *op, const redisReply *reply)
 {
 	const struct redis_events *events = &op->redis->events;
-	uint64_t request = op->request;
+	const uint64_t request = op->request;
+	const bool checks = op->checks;
+	const bool found =
+		op->measures ? reply->type == REDIS_REPLY_INTEGER && reply->integer >= op->least_len
+			     : reply->type == REDIS_REPLY_STRING && reply->len >= op->least_len;
 
-	if (reply->type != REDIS_REPLY_STRING && op->missed_ms == 0) {
+	if (!found && op->missed_ms == 0) {
 		op->missed_ms = uv_now(op->redis->loop);
 		wait_for(op, 0);
 		start(op);
 		return;
 	}
-	if (reply->type != REDIS_REPLY_STRING && may_be_replaced(op)) {
+	if (!found && may_be_replaced(op)) {
 		wait_for(op, 0);
 		redis_link_reconnect(
 			op->link, "it lacks data, and its replica may have taken over");
 		return;
 	}
 	op_free(op);
-	if (reply->type == REDIS_REPLY_STRING) {
+	if (checks) {
+		events->checked(events->ctx, request, found);
+	} else if (found) {
 		events->got(events->ctx, request, reply->str, reply->len);
 	} else {
 		events->got(events->ctx, request, NULL, 0);
 	}
+}
+
+/* Another program has replaced the key, so the part is missing. */
+static bool is_of_another_type(const struct redis_op *op, const redisReply *error)
+{
+	return op->kind != REDIS_PUT && strncmp(error->str, "WRONGTYPE ", 10) == 0;
+}
+
+/* The user may lack the right to HSTRLEN, which coordd 0.8.0 did not need. */
+static void read_instead(struct redis_op *op, const char *refusal)
+{
+	const struct redis_op was = *op;
+
+	if (!was.redis->hides_lengths) {
+		was.redis->hides_lengths = true;
+		TRACE(&was.redis->o.trace, TRACE_WARN, "store.check_reads", "server=%s text=\"%s\"",
+			was.link->addr, refusal);
+	}
+	op_free(op);
+	start_check(was.redis, was.request, &was.key, was.part, was.least_len, false);
 }
 
 static void on_reply(void *arg, const redisReply *reply)
@@ -450,15 +503,16 @@ static void on_reply(void *arg, const redisReply *reply)
 
 	if (reply != NULL && reply->type != REDIS_REPLY_ERROR) {
 		op->link->next_ms[op->kind] = 0;
-		op->before =
-			(struct redis_position){op->link->stream, op->link->replicas.master_offset};
+		op->before = op->link->replicas.master_offset;
 	}
 	if (op->forgotten) {
 		op_free(op);
 	} else if (reply == NULL) {
 		op->busy = true; /* a server that has paused writes still greets a new connection */
 		wait_for(op, BUSY_MS);
-	} else if (reply->type == REDIS_REPLY_ERROR) {
+	} else if (op->measures && redis_is_refusal(reply)) {
+		read_instead(op, reply->str);
+	} else if (reply->type == REDIS_REPLY_ERROR && !is_of_another_type(op, reply)) {
 		refused(op, reply->str);
 	} else if (op->kind == REDIS_GET) {
 		got(op, reply);
@@ -520,8 +574,6 @@ uint64_t redis_certificate_end(const struct redis *r)
 
 /* --- requests of the node ------------------------------------------------------------------- */
 
-#define PART_DIGITS_MAX 12
-
 void redis_put(
 	struct redis *r, const struct store_key *key, const struct core_bytes *parts, size_t n)
 {
@@ -550,19 +602,6 @@ void redis_put(
 	start(op);
 }
 
-/* Create a command such as "HGET": a word, the key, a part. */
-static struct redis_op *op_of_part(struct redis *r, enum redis_op_kind kind, const char *word,
-	const struct store_key *key, uint32_t part)
-{
-	char name[REDIS_KEY_MAX];
-	char field[PART_DIGITS_MAX];
-	const char *argv[] = {word, name, field};
-	const size_t lens[] = {strlen(word), redis_key_format(key, name),
-		(size_t)snprintf(field, sizeof field, "%" PRIu32, part)};
-
-	return op_new(r, kind, key, part == STORE_ALL_PARTS ? 2 : 3, argv, lens);
-}
-
 void redis_get(struct redis *r, uint64_t request, const struct store_key *key, uint32_t part)
 {
 	struct redis_op *op = op_of_part(r, REDIS_GET, "HGET", key, part);
@@ -570,6 +609,13 @@ void redis_get(struct redis *r, uint64_t request, const struct store_key *key, u
 	op->request = request;
 	HASH_ADD(hh, r->gets, request, sizeof op->request, op);
 	start(op);
+}
+
+/* HSTRLEN does not tell an empty part from a missing one. */
+void redis_check(
+	struct redis *r, uint64_t request, const struct store_key *key, uint32_t part, uint32_t len)
+{
+	start_check(r, request, key, part, len, len > 0 && !r->hides_lengths);
 }
 
 void redis_forget(struct redis *r, uint64_t request)
@@ -660,6 +706,7 @@ static void on_up(void *ctx, struct redis_link *l)
 {
 	struct redis *r = ctx;
 
+	r->hides_lengths = false;
 	redis_paired_save(r, l);
 	redis_map_up(r, l);
 	redis_start_waiting(r);
@@ -712,7 +759,10 @@ static void on_tick(uv_timer_t *timer)
 	redis_sentinels_tick(r);
 	redis_map_tick(r);
 	redis_replica_links_tick(r);
-	redis_streams_tick(r);
+	if (r->map.changed) {
+		r->map.changed = false;
+		r->events.changed(r->events.ctx);
+	}
 	if (uv_now(r->loop) >= r->checked_ms + CHECK_MS) {
 		r->checked_ms = uv_now(r->loop);
 		check_health(r);
@@ -733,7 +783,6 @@ static void on_closed(void *arg)
 		return;
 	}
 	redis_trust_unref(r->trust);
-	redis_streams_fini(r);
 	free(r->map.by_slot);
 	free(r);
 	closed(ctx);

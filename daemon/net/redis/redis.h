@@ -15,7 +15,6 @@
  *   redis/sentinel.c  which server is the master, by the word of Sentinels
  *   redis/replicas.c  which replicas must have a put
  *   redis/replica_links.c  the settings of the replicas, and whether one was promoted
- *   redis/streams.c  whether a failover has lost puts
  *   redis/overview.c, servers.c  the table of all servers, and the problems that follow from it
  *   redis/paired.c the replicas, across restarts
  *   redis/link.c   one connection
@@ -47,6 +46,8 @@ struct redis_events {
 	void *ctx;
 	void (*put)(void *ctx, const struct stored_thing *thing, enum status st);
 	void (*got)(void *ctx, uint64_t request, const void *data, size_t len);
+	void (*checked)(void *ctx, uint64_t request, bool found);
+	void (*changed)(void *ctx);
 	void (*listed)(void *ctx, const struct stored_thing *things, size_t n, bool more);
 };
 
@@ -62,6 +63,8 @@ void redis_close(struct redis *r, void (*closed)(void *ctx), void *ctx);
 void redis_put(
 	struct redis *r, const struct store_key *key, const struct core_bytes *parts, size_t n);
 void redis_get(struct redis *r, uint64_t request, const struct store_key *key, uint32_t part);
+void redis_check(struct redis *r, uint64_t request, const struct store_key *key, uint32_t part,
+	uint32_t len);
 void redis_forget(struct redis *r, uint64_t request);
 void redis_drop(struct redis *r, const struct store_key *key, uint32_t part);
 void redis_list(struct redis *r, uint64_t cluster, bool first);
@@ -70,8 +73,6 @@ enum store_state redis_state(const struct redis *r);
 bool redis_lags(const struct redis *r);
 /* The servers as this node sees them now. The caller finishes the table. */
 struct redis_servers redis_overview(const struct redis *r);
-/* The masters that are `stale` in that table have been reported. */
-void redis_forget_failovers(struct redis *r);
 /* See redis_trust_end(). */
 uint64_t redis_certificate_end(const struct redis *r);
 

@@ -130,6 +130,7 @@ static void take_answer(struct redis *r, struct redis_link *master, struct redis
 		replica->has_answered = true;
 		replica->barred = r->map.cluster ? l->no_failover : l->no_priority;
 		redis_replica_note_read(replica, l->read_offset);
+		redis_replicas_identify(&master->replicas, replica, l->run_id);
 	}
 	replica->gone = l != NULL && !replica->listed &&
 			(l->step == LINK_UP ? follows_another(l, master)
@@ -179,7 +180,6 @@ static void take_master(struct redis *r, struct redis_link *master, struct redis
 
 	if (is_same_server(l, master)) {
 		if (may_be_master) {
-			redis_streams_judge(master, replica);
 			redis_replicas_remove(&master->replicas, replica);
 		}
 		return;
@@ -188,7 +188,7 @@ static void take_master(struct redis *r, struct redis_link *master, struct redis
 		redis_replicas_remove(&master->replicas, replica);
 		return;
 	}
-	if (replica->dead && redis_stream_is(&l->promoted_at.stream, &master->stream)) {
+	if (replica->dead && redis_stream_is(&l->former_stream, &master->stream)) {
 		redis_replicas_revive(&master->replicas, replica);
 	}
 	if (!replica->dead && (may_be_master || replica->failed_ms != 0)) {
@@ -226,11 +226,8 @@ void redis_replica_links_adopt(struct redis *r, struct redis_link *former_master
 				redis_replicas_add(&r->orphans, replica->addr);
 
 			orphan->behind = replica->behind;
-			orphan->joins = replica->joins;
 			orphan->has_answered = replica->has_answered;
-			orphan->missed = replica->behind || replica->joins
-						 ? replica->missed
-						 : former_master->replicas.acked;
+			orphan->stream = former_master->stream;
 			orphan->seen_ms = uv_now(r->loop);
 			replica->behind = false;
 			replica->adopted = true;
@@ -245,16 +242,14 @@ static bool hand_on(struct redis *r, const struct redis_replica *orphan)
 	struct redis_link *master = r->map.links;
 	struct redis_replica *replica;
 
-	while (master != NULL &&
-		!(redis_stream_is(&master->promoted_at.stream, &orphan->missed.stream) &&
-			redis_map_uses(r, master))) {
+	while (master != NULL && !(redis_stream_is(&master->former_stream, &orphan->stream) &&
+					 redis_map_uses(r, master))) {
 		master = master->next;
 	}
 	if (master == NULL) {
 		return false;
 	}
-	replica = redis_replicas_expect(
-		&master->replicas, orphan->addr, &orphan->missed, uv_now(r->loop));
+	replica = redis_replicas_expect(&master->replicas, orphan->addr, uv_now(r->loop));
 	if (replica != NULL) {
 		replica->behind = orphan->behind;
 		replica->has_answered = orphan->has_answered;
@@ -267,14 +262,8 @@ static void ask_orphans(struct redis *r, struct redis_link **unused)
 	struct redis_replica *orphan, *next;
 
 	LL_FOREACH_SAFE (r->orphans.all, orphan, next) {
-		struct redis_link *master =
-			master_at(r, orphan->addr, link_to(r, unused, orphan->addr));
-
-		if (master != NULL) {
-			redis_streams_judge(master, orphan);
-		}
-		if (master != NULL || hand_on(r, orphan) ||
-			uv_now(r->loop) >= orphan->seen_ms + ORPHAN_MS) {
+		if (master_at(r, orphan->addr, link_to(r, unused, orphan->addr)) != NULL ||
+			hand_on(r, orphan) || uv_now(r->loop) >= orphan->seen_ms + ORPHAN_MS) {
 			redis_replicas_remove(&r->orphans, orphan);
 		}
 	}

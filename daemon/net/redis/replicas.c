@@ -44,8 +44,8 @@ static struct redis_replica *find(const struct redis_replicas *set, const char *
 	return r;
 }
 
-struct redis_replica *redis_replicas_expect(struct redis_replicas *set, const char *addr,
-	const struct redis_position *missed, uint64_t now_ms)
+struct redis_replica *redis_replicas_expect(
+	struct redis_replicas *set, const char *addr, uint64_t now_ms)
 {
 	struct redis_replica *r;
 
@@ -54,23 +54,20 @@ struct redis_replica *redis_replicas_expect(struct redis_replicas *set, const ch
 	}
 	r = redis_replicas_add(set, addr);
 	r->dead = r->joins = true;
-	r->missed = *missed;
 	r->seen_ms = r->lacks_ms = now_ms;
 	return r;
 }
 
 /* A dead replica that needs a full sync may have lost its data, even if it has missed no put. */
-void redis_replicas_note_sync(struct redis_replicas *set, const char *addr, const char *run_id,
-	const struct redis_stream_id *stream, uint64_t now_ms)
+void redis_replicas_note_sync(
+	struct redis_replicas *set, const char *addr, const char *run_id, uint64_t now_ms)
 {
-	const struct redis_position here = {*stream, set->master_offset};
 	struct redis_replica *r = find(set, addr);
 
 	if (r == NULL) {
-		r = redis_replicas_expect(set, addr, &here, now_ms);
+		r = redis_replicas_expect(set, addr, now_ms);
 		(void)snprintf(r->listed_by, sizeof r->listed_by, "%s", run_id);
 	} else if (r->dead && !r->behind && r->lacks_ms == 0) {
-		r->missed = here;
 		r->lacks_ms = now_ms;
 	}
 	r->seen_ms = now_ms;
@@ -97,28 +94,30 @@ static struct redis_replica *find_unlisted(
 static void set_behind(struct redis_replicas *set, struct redis_replica *r, bool behind)
 {
 	set->recorded = set->recorded && r->behind == behind;
-	set->missed_more = set->missed_more || (behind && r->missed.offset != set->acked.offset);
 	r->behind = behind;
 	r->missed = set->acked;
 }
 
-static bool has_passed(const struct redis_replicas *set, const struct redis_replica *r,
-	const struct redis_position *p)
+static bool has_passed(
+	const struct redis_replicas *set, const struct redis_replica *r, uint64_t offset)
 {
-	return r->offset > p->offset || r->offset >= set->master_offset;
+	return r->offset > offset || r->offset >= set->master_offset;
 }
 
 /* A replica that has just connected gets the same time to catch up as one that fails. */
 static void check_behind(struct redis_replicas *set, struct redis_replica *r, uint64_t now_ms)
 {
-	if (set->acked.offset == 0 || has_passed(set, r, &set->acked)) {
+	if (r->behind && r->missed == 0) {
+		r->missed = set->master_offset;
+	}
+	if (set->acked == 0 || has_passed(set, r, set->acked)) {
 		r->lacks_ms = 0;
 	} else if (r->lacks_ms == 0) {
 		r->lacks_ms = now_ms;
 	}
 	if (r->lacks_ms != 0 && now_ms >= r->lacks_ms + REPLICA_DEAD_MS) {
 		set_behind(set, r, true);
-	} else if (r->behind && has_passed(set, r, &r->missed)) {
+	} else if (r->behind && has_passed(set, r, r->missed)) {
 		set_behind(set, r, false);
 	}
 }
@@ -173,11 +172,67 @@ bool redis_replica_has_twin(const struct redis_replicas *set, const struct redis
 	return r != NULL;
 }
 
-/* One that has a twin was a former connection of that replica. */
+static bool is_same_server(const struct redis_replica *a, const struct redis_replica *b)
+{
+	return a != b && a->run_id[0] != '\0' && strcmp(a->run_id, b->run_id) == 0;
+}
+
+static bool is_listed_elsewhere(
+	const struct redis_replicas *set, const struct redis_replica *replica)
+{
+	const struct redis_replica *r = set->all;
+
+	while (r != NULL && !(r->listed && is_same_server(r, replica))) {
+		r = r->next;
+	}
+	return r != NULL;
+}
+
+void redis_replicas_identify(
+	struct redis_replicas *set, struct redis_replica *replica, const char *run_id)
+{
+	const bool was_sure = replica->is_sure;
+
+	if (strcmp(replica->run_id, run_id) != 0) {
+		(void)snprintf(replica->run_id, sizeof replica->run_id, "%s", run_id);
+		replica->is_sure = false;
+		set->recorded = set->recorded && !was_sure;
+	}
+	if (replica->listed) {
+		replica->is_sure = run_id[0] != '\0' && !is_listed_elsewhere(set, replica);
+	}
+	set->recorded = set->recorded && replica->is_sure == was_sure;
+}
+
+/* Of several dead entries, the first one that is behind stands for the others, or else the first.
+ */
+bool redis_replica_is_double(const struct redis_replicas *set, const struct redis_replica *replica)
+{
+	bool is_earlier = true;
+
+	for (const struct redis_replica *r = set->all; r != NULL && replica->dead; r = r->next) {
+		is_earlier = is_earlier && r != replica;
+		if (is_same_server(r, replica) &&
+			(!r->dead || (r->behind == replica->behind ? is_earlier : r->behind))) {
+			return true;
+		}
+	}
+	return false;
+}
+
+/* One that has a twin, or is listed elsewhere, was a former connection of that replica. Behind NAT,
+ * an address can lead to another replica, so a run_id that is not sure counts only for a dead one.
+ */
 static bool is_forgotten(
 	const struct redis_replicas *set, const struct redis_replica *r, uint64_t now_ms)
 {
-	return r->dead && !r->listed &&
+	if (r->listed) {
+		return false;
+	}
+	if (is_listed_elsewhere(set, r)) {
+		return r->dead || r->is_sure;
+	}
+	return r->dead &&
 	       (now_ms >= r->seen_ms + REPLICA_FORGET_MS || redis_replica_has_twin(set, r));
 }
 
@@ -233,8 +288,8 @@ bool redis_replicas_update(
 	bool died;
 
 	set->master_offset = (uint64_t)role->element[1]->integer;
-	if (set->acked.offset > set->master_offset) { /* the master has begun a new stream */
-		set->acked = (struct redis_position){0};
+	if (set->acked > set->master_offset) { /* the master has begun a new stream */
+		set->acked = 0;
 	}
 	LL_FOREACH (set->all, r) {
 		r->listed = false;
@@ -247,11 +302,11 @@ bool redis_replicas_update(
 	return died;
 }
 
-void redis_replicas_note_put(struct redis_replicas *set, const struct redis_position *before)
+void redis_replicas_note_put(struct redis_replicas *set, uint64_t before)
 {
 	struct redis_replica *r;
 
-	set->acked = *before;
+	set->acked = before;
 	LL_FOREACH (set->all, r) {
 		if (r->behind || !r->joins) {
 			set_behind(set, r, r->dead);

@@ -15,6 +15,8 @@
  * remembered until nothing has been seen of it for REPLICA_FORGET_MS.
  *
  * ROLE lists a replica only after its full sync. One that is known earlier begins as dead.
+ *
+ * A master lists connections by their addresses. Those that lead to one run_id are one replica.
  */
 #ifndef COORDFS_DAEMON_NET_REDIS_REPLICAS_H
 #define COORDFS_DAEMON_NET_REDIS_REPLICAS_H
@@ -32,12 +34,6 @@ struct redis_stream_id {
 	char text[41]; /* padded with zeros; "": unknown */
 };
 
-/* A place in the stream of writes that a master sends to its replicas. */
-struct redis_position {
-	struct redis_stream_id stream;
-	uint64_t offset;
-};
-
 struct redis_replica {
 	char addr[RAFT_ADDR_MAX];           /* several may have the same one, behind NAT */
 	uint64_t offset;                    /* that it has confirmed */
@@ -50,10 +46,13 @@ struct redis_replica {
 	uint64_t failed_ms; /* the beginning of REPLICA_DEAD_MS; 0: they do not pass */
 	uint64_t seen_ms;   /* when it was last listed, or was looking for its master */
 	uint64_t slow_until_ms;
-	uint64_t lacks_ms;            /* since when it lacks set->acked; 0: it does not */
-	bool behind;                  /* it lacks acknowledged puts, and is not just connecting */
-	struct redis_position missed; /* if so: one of them comes after this */
+	uint64_t lacks_ms; /* since when it lacks set->acked; 0: it does not */
+	bool behind;       /* it lacks acknowledged puts, and is not just connecting */
+	uint64_t missed;   /* if so: one of them comes after this offset; 0: not known */
+	struct redis_stream_id stream; /* of an orphan: that of its former master */
 	/* By its own word (replica_links.c): */
+	char run_id[REDIS_RUN_ID_BYTES];
+	bool is_sure; /* when it was last listed, no other listed address has led to that run_id */
 	bool reached;
 	char trouble[REDIS_TROUBLE_BYTES]; /* why it is not reached; "": not known yet */
 	bool has_answered;                 /* at any time */
@@ -65,10 +64,9 @@ struct redis_replica {
 };
 
 struct redis_replicas {
-	struct redis_replica *all;   /* utlist; owned */
-	bool recorded;               /* paired.c has written them down */
-	bool missed_more;            /* since then, one that is behind has missed further puts */
-	struct redis_position acked; /* the last acknowledged put comes after this */
+	struct redis_replica *all; /* utlist; owned */
+	bool recorded;             /* paired.c has written them down */
+	uint64_t acked;            /* the last acknowledged put comes after this offset */
 	/* By the last redis_replicas_update(): */
 	uint64_t master_offset;
 	size_t needed;      /* how many are not dead */
@@ -84,15 +82,15 @@ void redis_replicas_remove(struct redis_replicas *set, struct redis_replica *rep
 /* Take a master's answer to ROLE, which has three elements. true: a replica is dead from now on. */
 bool redis_replicas_update(
 	struct redis_replicas *set, const redisReply *role, const char *run_id, uint64_t now_ms);
-/* Add a replica that is meant to follow the master, and may lack all that comes after `missed`.
+/* Add a replica that is meant to follow the master, and may lack acknowledged puts.
  * Unless ROLE lists it within REPLICA_DEAD_MS, it is behind. NULL: the address is known already. */
-struct redis_replica *redis_replicas_expect(struct redis_replicas *set, const char *addr,
-	const struct redis_position *missed, uint64_t now_ms);
-/* The master, which writes `stream`, has begun a full sync of the replica, or is about to. */
-void redis_replicas_note_sync(struct redis_replicas *set, const char *addr, const char *run_id,
-	const struct redis_stream_id *stream, uint64_t now_ms);
+struct redis_replica *redis_replicas_expect(
+	struct redis_replicas *set, const char *addr, uint64_t now_ms);
+/* The master has begun a full sync of the replica, or is about to. */
+void redis_replicas_note_sync(
+	struct redis_replicas *set, const char *addr, const char *run_id, uint64_t now_ms);
 /* A put that comes after `before` is acknowledged: all replicas have it, except the dead ones. */
-void redis_replicas_note_put(struct redis_replicas *set, const struct redis_position *before);
+void redis_replicas_note_put(struct redis_replicas *set, uint64_t before);
 /* A put has waited long for the replicas to reach `offset`. */
 void redis_replicas_note_slow(struct redis_replicas *set, uint64_t offset, uint64_t now_ms);
 /* The replica says that it has received the stream up to `read_offset`. */
@@ -102,6 +100,11 @@ void redis_replicas_revive(struct redis_replicas *set, struct redis_replica *rep
 enum redis_replica_state redis_replica_state(const struct redis_replica *replica, uint64_t now_ms);
 /* Does the master list another replica with this address? */
 bool redis_replica_has_twin(const struct redis_replicas *set, const struct redis_replica *replica);
+/* The address of the replica leads to the server with this run_id. */
+void redis_replicas_identify(
+	struct redis_replicas *set, struct redis_replica *replica, const char *run_id);
+/* Is this a dead connection of a replica for which another entry stands? */
+bool redis_replica_is_double(const struct redis_replicas *set, const struct redis_replica *replica);
 /* The master was not watched for a while, and may be another one: REPLICA_DEAD_MS begin again. */
 void redis_replicas_doubt(struct redis_replicas *set);
 void redis_replicas_fini(struct redis_replicas *set);

@@ -36,7 +36,6 @@ enum {
 	BEHIND,
 	EVICTS,
 	SLOW,
-	MISSING,
 };
 
 /* Add a server to a problem. The first one may be cut, and later ones are named if they fit. */
@@ -85,11 +84,6 @@ static void check_master(struct redis_problems *p, const struct redis_servers *s
 	} else if (master->unreplicated) {
 		name(&p->at[UNREPLICATED], FORMAT(TEXT_BYTES, "the master is %s", master->addr));
 	}
-	if (master->stale) {
-		name(&p->at[MISSING],
-			FORMAT(TEXT_BYTES, "%s has become the master without the last writes",
-				master->addr));
-	}
 }
 
 static void check_replica(struct redis_problems *p, const struct redis_server *replica,
@@ -127,7 +121,6 @@ struct redis_problems redis_servers_problems(const struct redis_servers *servers
 		[BEHIND] = {.what = PROBLEM_STORE_REPLICA_BEHIND},
 		[EVICTS] = {.what = PROBLEM_STORE_REPLICA_EVICTS},
 		[SLOW] = {.what = PROBLEM_STORE_REPLICA_SLOW},
-		[MISSING] = {.what = PROBLEM_STORE_MISSING},
 	}};
 	const struct redis_server *master = NULL;
 

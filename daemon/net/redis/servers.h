@@ -39,7 +39,6 @@ struct redis_server {
 	enum redis_settings settings;
 	/* Of a master: */
 	bool unreplicated; /* its replicas have not confirmed for a while */
-	bool stale;        /* it has taken over without acknowledged puts */
 	/* Of a replica: */
 	enum redis_replica_state state;
 	uint64_t lag_bytes;
@@ -59,7 +58,7 @@ struct redis_server *redis_servers_add(
 	struct redis_servers *servers, const char *addr, enum redis_role role);
 void redis_servers_fini(struct redis_servers *servers);
 
-#define REDIS_PROBLEMS 6
+#define REDIS_PROBLEMS 5
 
 struct redis_problem {
 	enum core_problem what;

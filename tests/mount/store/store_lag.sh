@@ -24,6 +24,8 @@ stores_a_job() {
 	before=$(redis 1 dbsize) && bulky job >"$(queue 1 jobs)" && [ "$(redis 1 dbsize)" -gt "$before" ]
 }
 
+JOBS_ARE_MISSING='store: on node 1, .*: [1-9][0-9]* jobs?, 0 values and 0 former values$'
+
 name_of() { echo "the replica 127.0.0.$1:$base of the master 127.0.0.1:$base"; } # SERVER
 
 write_bulk() { # MACHINE
@@ -117,13 +119,8 @@ promotes_server_3() {
 	redis 3 role | grep -x master >/dev/null
 }
 
-missed_puts() { grep -o 'behind [0-9]*' "$cluster/node1/redis-replicated"; }
-
-missed_puts_are_not() { [ "$(missed_puts)" != "$1" ]; }
-
-# Checks C19.
+# Checks C19 and C27.
 a_replica_that_is_behind_is_named_and_so_is_its_promotion() {
-	local recorded
 	begin_anew
 	serve 1
 	add_replica 2 "replica-priority 0"
@@ -139,11 +136,6 @@ a_replica_that_is_behind_is_named_and_so_is_its_promotion() {
 	redis 3 config set replica-priority 100
 	appears 1 store_replica_behind "store: .*"
 
-	# The replica may still get the first puts that it has missed, so the node records the last one.
-	recorded=$(missed_puts)
-	wait_until 20 stores_a_job
-	wait_until 10 missed_puts_are_not "$recorded"
-
 	# After their restarts, the node knows none of its puts, and the replica has forgotten its master's stream.
 	drop redis3
 	goes 1 store_replica_behind
@@ -151,8 +143,10 @@ a_replica_that_is_behind_is_named_and_so_is_its_promotion() {
 	echo "masterauth wrong" >>redis3.conf
 	serve_again 3
 	appears 1 store_replica_behind "store: .*"
+	mc down # the node misses the failover
 	wait_until 60 promotes_server_3
-	appears 1 store_missing "store: on node 1, .*: 127.0.0.3:$base has become the master without the last writes"
+	mc up
+	appears 1 store_missing "$JOBS_ARE_MISSING"
 }
 
 # Masters with equal epochs raise them one by one, which can undo a takeover.
@@ -190,7 +184,7 @@ the_same_holds_in_a_redis_cluster() {
 	wait_until 20 server_is 1 '.state == "follows" and (.behind | not)'
 	does_not_report 1 store_missing
 	redis 3 cluster failover takeover
-	appears 1 store_missing "store: on node 1, .*: 127.0.0.3:$base has become the master without the last writes"
+	appears 1 store_missing "$JOBS_ARE_MISSING"
 }
 
 # ROLE does not list such a replica, and Sentinels promote it all the same.
@@ -204,7 +198,7 @@ a_replica_in_its_first_sync_is_named_and_so_is_its_promotion() {
 	drop redis1
 	redis 2 replicaof no one
 	redis 2 config set bind "127.0.0.2 127.0.0.9"
-	appears 1 store_missing "store: on node 1, .*: 127.0.0.9:$base has become the master without the last writes"
+	appears 1 store_missing "$JOBS_ARE_MISSING"
 }
 
 knows_all_slots() { redis "$1" cluster info | grep cluster_slots_assigned:16384 >/dev/null; } # SERVER
@@ -221,7 +215,7 @@ the_first_sync_counts_in_a_redis_cluster_too() {
 	replicate 2 1
 	wait_until 20 server_is 2 '.reachable and .may_take_over and (.awaited | not)'
 	redis 2 cluster failover takeover
-	appears 1 store_missing "store: on node 1, .*: 127.0.0.2:$base has become the master without the last writes"
+	appears 1 store_missing "$JOBS_ARE_MISSING"
 }
 
 is_only_a_master() { [ "$(servers | jq -r ".servers[] | select(.addr == \"127.0.0.$1:$base\") | .role")" = master ]; } # SERVER
@@ -246,6 +240,23 @@ a_replica_that_has_become_the_master_of_other_slots_is_forgotten() {
 	wait_until 20 is_only_a_master 3
 	wait_until 20 stores_a_job
 	goes 1 store_unreplicated
+}
+
+a_replica_with_a_new_address_is_the_same_replica() {
+	begin_anew
+	serve 1
+	add_replica 2 "bind 127.0.0.2 127.0.0.3"
+	wait_until 20 has_replicas 1
+	node_up "redis://127.0.0.1:$base"
+	wait_until 20 grep -q ' id ' "$cluster/node1/redis-replicated"
+	mc down
+	redis 2 config set replica-announce-ip 127.0.0.3 bind 127.0.0.3
+	redis 1 client kill type replica
+	mc up
+	wait_until 20 server_is 3 '.reachable and .state == "follows"'
+	wait_until 20 eval 'servers | jq -e ".servers | length == 2"'
+	expect_failure grep store.replica_dead "$cluster/node1/coordd.log"
+	wait_until 20 stores_a_job
 }
 
 the_settings_of_replicas_are_checked() {
@@ -288,4 +299,5 @@ run_cases \
 	a_replica_in_its_first_sync_is_named_and_so_is_its_promotion \
 	the_first_sync_counts_in_a_redis_cluster_too \
 	a_replica_that_has_become_the_master_of_other_slots_is_forgotten \
+	a_replica_with_a_new_address_is_the_same_replica \
 	the_settings_of_replicas_are_checked

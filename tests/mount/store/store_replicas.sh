@@ -178,7 +178,7 @@ a_failover_that_loses_a_job_is_reported() {
 	wait_until 20 takes_jobs 1
 	drop redis1
 	redis 2 config set bind "127.0.0.2 $ADDRESS"
-	appears 1 store_missing "store: on node 1, .*: $ADDRESS:$base has become the master without the last writes"
+	appears 1 store_missing "store: on node 1, .*: 1 job, 0 values and 0 former values"
 }
 
 # The status advises to shut a failing replica down, so it must not name the only living server as one.

@@ -95,7 +95,7 @@ static const struct redis_replica *leave_behind(struct redis_replicas *set)
 	list_at(set, 17, "a9");
 	assert_true(set->all->next->dead);
 	assert_false(set->all->next->behind);
-	redis_replicas_note_put(set, &(struct redis_position){.offset = 5});
+	redis_replicas_note_put(set, 5);
 	assert_false(set->all->behind);
 	assert_true(set->all->next->behind);
 	return set->all->next;
@@ -129,7 +129,7 @@ static void a_new_replica_has_time_to_catch_up(void **state)
 	CLEANUP(redis_replicas_fini) struct redis_replicas set = {0};
 
 	list_at(&set, 1, "a9");
-	redis_replicas_note_put(&set, &(struct redis_position){.offset = 5});
+	redis_replicas_note_put(&set, 5);
 	list_at(&set, 2, "a9b0");
 	list_at(&set, 16, "a9b1");
 	assert_false(set.all->next->behind);
@@ -139,7 +139,7 @@ static void a_new_replica_has_time_to_catch_up(void **state)
 
 static void sync_at(struct redis_replicas *set, uint64_t second)
 {
-	redis_replicas_note_sync(set, "b:1", "", &(struct redis_stream_id){"s"}, second * 1000);
+	redis_replicas_note_sync(set, "b:1", "", second * 1000);
 	list_at(set, second, "a9");
 }
 
@@ -149,7 +149,7 @@ static void a_long_first_sync_is_behind_and_holds_up_no_put(void **state)
 
 	list_at(&set, 1, "a9");
 	sync_at(&set, 2);
-	redis_replicas_note_put(&set, &(struct redis_position){.offset = 5});
+	redis_replicas_note_put(&set, 5);
 	sync_at(&set, 16);
 	assert_false(set.all->next->behind);
 	sync_at(&set, 17);
@@ -180,6 +180,61 @@ static void a_dead_replica_in_a_long_sync_is_behind_without_any_put(void **state
 	assert_false(set.all->next->behind);
 }
 
+/* Each address leads to the server whose run_id is the letter at its place in `ids`. */
+static void identify(struct redis_replicas *set, const char *ids)
+{
+	for (struct redis_replica *r = set->all; r != NULL; r = r->next) {
+		redis_replicas_identify(set, r, FORMAT(2, "%c", ids[r->addr[0] - 'a']));
+	}
+}
+
+/* Valkey lists the second connection of a full sync under another address than the first. */
+static void a_second_connection_makes_no_second_replica(void **state)
+{
+	CLEANUP(redis_replicas_fini) struct redis_replicas set = {0};
+
+	redis_replicas_note_sync(&set, "a:1", "", 1000);
+	redis_replicas_note_sync(&set, "b:1", "", 1000);
+	identify(&set, "xx");
+	assert_false(redis_replica_is_double(&set, set.all));
+	assert_true(redis_replica_is_double(&set, set.all->next));
+	list_at(&set, 2, "a9");
+	assert_null(set.all->next);
+}
+
+static void a_new_address_makes_no_second_replica(void **state)
+{
+	CLEANUP(redis_replicas_fini) struct redis_replicas set = {0};
+
+	list_at(&set, 1, "a9");
+	identify(&set, "x");
+	list_at(&set, 2, "b9");
+	assert_false(set.follow);
+	identify(&set, "xx");
+	list_at(&set, 3, "b9");
+	assert_true(set.follow);
+	assert_null(set.all->next);
+}
+
+/* Behind NAT, the replica that has left may have been promoted. */
+static void an_address_that_leads_to_another_replica_is_still_needed(void **state)
+{
+	CLEANUP(redis_replicas_fini) struct redis_replicas set = {0};
+
+	list_at(&set, 1, "a9");
+	identify(&set, "x");
+	list_at(&set, 2, "a9b9");
+	identify(&set, "xx");
+	identify(&set, "xx");
+	list_at(&set, 3, "b9");
+	identify(&set, "xx");
+	list_at(&set, 17, "b9");
+	assert_false(set.follow);
+	assert_false(redis_replica_is_double(&set, set.all));
+	list_at(&set, 18, "b9");
+	assert_true(set.follow);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -187,6 +242,9 @@ int main(void)
 		cmocka_unit_test(a_replica_is_behind_until_it_has_the_last_put),
 		cmocka_unit_test(a_replica_that_stays_away_is_forgotten),
 		cmocka_unit_test(a_new_replica_has_time_to_catch_up),
+		cmocka_unit_test(a_second_connection_makes_no_second_replica),
+		cmocka_unit_test(a_new_address_makes_no_second_replica),
+		cmocka_unit_test(an_address_that_leads_to_another_replica_is_still_needed),
 		cmocka_unit_test(a_long_first_sync_is_behind_and_holds_up_no_put),
 		cmocka_unit_test(a_dead_replica_in_a_long_sync_is_behind_without_any_put),
 	};

@@ -39,8 +39,6 @@ static const struct row {
 		NAMED},
 	{{.unreplicated = true}, {CANDIDATE, .state = REPLICA_DEAD}, PROBLEM_STORE_UNREPLICATED,
 		"the master is m:1"},
-	{{.stale = true}, {CANDIDATE}, PROBLEM_STORE_MISSING,
-		"m:1 has become the master without the last writes"},
 };
 
 static void each_fact_leads_to_its_problem_alone(void **state)

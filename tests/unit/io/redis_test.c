@@ -46,6 +46,7 @@ static const struct answer usual[] = {
 	{"CLUSTER", "-ERR This instance has cluster support disabled\r\n", 0},
 	{"HSET", ":1\r\n", 0},
 	{"HGET", "$-1\r\n", 0},
+	{"HSTRLEN", ":4\r\n", 0},
 	{"HDEL", ":1\r\n", 0},
 	{"UNLINK", ":1\r\n", 0},
 	{"ASKING", "+OK\r\n", 0},
@@ -82,8 +83,9 @@ struct fixture {
 	bool closed;
 	/* How often the store has confirmed each thing, by number. */
 	size_t n_put[PUTS_MAX];
-	size_t n_found, n_missing; /* answers to gets */
-	bool drops_others;         /* as a node that has lost its session */
+	size_t n_found, n_missing; /* answers to gets and checks */
+	size_t n_changed;
+	bool drops_others; /* as a node that has lost its session */
 	char trace[32768];
 };
 
@@ -253,6 +255,16 @@ static void was_got(void *ctx, uint64_t request, const void *data, size_t len)
 	f->n_missing += data == NULL;
 }
 
+static void was_checked(void *ctx, uint64_t request, bool found)
+{
+	was_got(ctx, request, found ? "" : NULL, 0);
+}
+
+static void has_changed(void *ctx)
+{
+	((struct fixture *)ctx)->n_changed++;
+}
+
 static void get(struct fixture *f, uint64_t number)
 {
 	const struct store_key key = key_of(number);
@@ -281,7 +293,11 @@ static size_t traces(const struct fixture *f, const char *text)
 
 static void use_url(struct fixture *f)
 {
-	const struct redis_events events = {.ctx = f, .put = was_put, .got = was_got};
+	const struct redis_events events = {.ctx = f,
+		.put = was_put,
+		.got = was_got,
+		.checked = was_checked,
+		.changed = has_changed};
 	const struct redis_options o = {.url = f->url,
 		.dir = f->dir,
 		.user = "coord",
@@ -518,6 +534,51 @@ static void a_server_that_answers_all_but_writes_is_away(void **state)
 	assert_non_null(strstr(redis_fault(f->redis), "it does not answer"));
 	says(s, "HSET", ":1\r\n");
 	AWAIT(f, f->n_put[1] == 1 && redis_state(f->redis) == STORE_READY);
+}
+
+/* --- checks --------------------------------------------------------------------------------- */
+
+static bool has_part(struct fixture *f, uint32_t len)
+{
+	const struct store_key key = key_of(1);
+
+	f->n_found = f->n_missing = 0;
+	redis_check(f->redis, 1, &key, 0, len);
+	AWAIT(f, f->n_found + f->n_missing == 1);
+	return f->n_found == 1;
+}
+
+static void a_check_reads_no_bytes_unless_it_must(void **state)
+{
+	struct fixture *f = *state;
+	struct server *s = &f->servers[0];
+
+	use(f, 1);
+	assert_true(has_part(f, 4));
+	assert_false(has_part(f, 5));
+	says(s, "HSTRLEN", "-WRONGTYPE Operation against a key holding the wrong kind\r\n");
+	assert_false(has_part(f, 4));
+	assert_int_equal(asked(s, "HGET"), 0);
+	assert_false(has_part(f, 0));
+	says(s, "HSTRLEN", "-NOPERM this user has no permissions to run the 'hstrlen' command\r\n");
+	says(s, "HGET", "$4\r\nwhat\r\n");
+	assert_true(has_part(f, 4));
+	assert_false(has_part(f, 5));
+	assert_int_equal(traces(f, "store.check_reads"), 1);
+	assert_null(redis_fault(f->redis));
+}
+
+/* A proxy can keep the connection across a failover. */
+static void a_new_stream_of_the_master_is_a_change(void **state)
+{
+	struct fixture *f = *state;
+
+	says(&f->servers[0], "INFO", "$28\r\nrole:master\r\nmaster_replid:a\r\n");
+	use(f, 1);
+	await_answers(f, "ROLE", 3);
+	assert_int_equal(f->n_changed, 1);
+	says(&f->servers[0], "INFO", "$28\r\nrole:master\r\nmaster_replid:b\r\n");
+	AWAIT(f, f->n_changed == 2);
 }
 
 /* --- clusters ------------------------------------------------------------------------------- */
@@ -806,6 +867,10 @@ static void many_who_wait_for_one_server_are_one_line_in_the_log(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(
+			a_check_reads_no_bytes_unless_it_must, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+			a_new_stream_of_the_master_is_a_change, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 			a_server_that_answers_all_but_writes_is_away, setup, teardown),
 		cmocka_unit_test_setup_teardown(
