@@ -73,15 +73,52 @@ void api_get_live(struct api *a, struct http_request *r, const struct fields *f)
 	api_answer_flag(r, "ok", true);
 }
 
+/* A request for /readyz that waits for its proof. */
+struct probe {
+	struct api *api;                /* borrowed */
+	struct http_request *request;   /* borrowed */
+	struct core_ready_check *check; /* borrowed from the core */
+};
+
+static void answer_ready(struct http_request *r, const char *why_not)
+{
+	if (why_not != NULL) {
+		api_refuse(r, MHD_HTTP_SERVICE_UNAVAILABLE, "not_ready", why_not);
+	} else {
+		api_answer_flag(r, "ok", true);
+	}
+}
+
+/* core_ready_fn */
+static void on_checked(void *probe, const char *why_not)
+{
+	struct probe *p = probe;
+
+	http_wait(p->request, NULL, NULL);
+	answer_ready(p->request, why_not);
+	free(p);
+}
+
+static void on_client_gone(void *probe)
+{
+	struct probe *p = probe;
+
+	core_ready_forget(p->api->o.core, p->check);
+	free(p);
+}
+
 void api_get_ready(struct api *a, struct http_request *r, const struct fields *f)
 {
-	const char *why = core_why_unready(a->o.core);
+	struct probe *p;
 
-	if (why != NULL) {
-		api_refuse(r, MHD_HTTP_SERVICE_UNAVAILABLE, "not_ready", why);
-	} else {
-		api_get_live(a, r, f);
+	if (!core_ready_needs_proof(a->o.core)) {
+		answer_ready(r, core_why_unready(a->o.core));
+		return;
 	}
+	p = xcalloc(1, sizeof *p);
+	*p = (struct probe){a, r, core_ready_check(a->o.core, on_checked, p)};
+	http_repeatable(r);
+	http_wait(r, on_client_gone, p);
 }
 
 /* The metrics of status/metrics, and the durations of requests, with the time spent waiting. */

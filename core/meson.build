@@ -190,6 +190,8 @@ core_sources = files(
   'reports/progress.c',
   'reports/reach.c',
   'reports/report.c',
+  'reports/tolerance/fresh_proof.c',
+  'reports/tolerance/proof.c',
   'reports/tolerance/readiness.c',
   'reports/tolerance/tolerance.c',
   'reports/took.c',

@@ -628,6 +628,7 @@ static bool client_links_valid(const Wire__ClientLinks *w)
 static bool health_valid(const Wire__Health *w)
 {
 	return w->node != 0 && w->n_behind <= RAFT_SERVERS_MAX &&
+	       w->n_unproved <= RAFT_VOTERS_MAX &&
 	       wire__health__get_packed_size(w) <= HEALTH_BYTES_MAX;
 }
 
@@ -735,6 +736,8 @@ static bool body_valid(const Wire__Frame *w)
 	case WIRE__FRAME__BODY_SLICE_DIFFERS:
 		return w->slice_differs->n_nodes == w->slice_differs->n_digests &&
 		       w->slice_differs->n_nodes <= RAFT_SERVERS_MAX;
+	case WIRE__FRAME__BODY_PROOF_WANT:
+	case WIRE__FRAME__BODY_PROOF:
 	case WIRE__FRAME__BODY_SLICE_DIGEST:
 	case WIRE__FRAME__BODY_CLIENT_OVERDUE:
 	case WIRE__FRAME__BODY_CHUNK_WANT:

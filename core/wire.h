@@ -112,6 +112,8 @@
 #define WIRE_FORMAT_HISTORY_QUOTAS 13u
 /* Members that can apply it compare DIGEST_BYTES and the parts behind it. */
 #define WIRE_FORMAT_MORE_PARTS 13u
+/* A leader that applies this format answers a ProofWant. */
+#define WIRE_FORMAT_PROOFS 13u
 /* The newest format that this program reads. */
 #define WIRE_FORMAT_NEWEST 13u
 

@@ -16,7 +16,7 @@ REASONS = {
         Propose Refused KeepAlive KeepAliveAck ClusterTime WrongClock ClockProbe ClockAnswer Contact
         LockHandoff LockRevoke LeasesRenew LeasesRenewed QueueReturn QueueAsk QueueHeld
         CacheWant CacheLoan CacheStall CacheGrant CacheRecall CacheReturn CacheAsk CacheHeld
-        SliceDigest SliceDiffers""",
+        SliceDigest SliceDiffers ProofWant Proof""",
     "names or carries a piece of opaque bytes": """
         Fetch Fetched Upload Uploaded Feed ChunkWant ChunkOffer SnapshotWant SnapshotPart""",
     "a server fills it from what it knows of a client's link": "Routed ClientLinks ClientOverdue ServerView",

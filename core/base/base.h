@@ -151,6 +151,8 @@ struct node {
 	struct conditions *conditions;
 	struct settings *settings;
 	struct progress *progress;
+	struct proof *proof;
+	struct fresh_proof *fresh_proof;
 	struct past *past;
 	struct used_token *used_tokens;
 	struct node_own *own;

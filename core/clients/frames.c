@@ -174,6 +174,8 @@ static bool is_allowed(struct check *c, const Wire__Frame *f)
 	case WIRE__FRAME__BODY_CONTACT:
 	case WIRE__FRAME__BODY_CLOCK_PROBE:
 	case WIRE__FRAME__BODY_CLOCK_ANSWER:
+	case WIRE__FRAME__BODY_PROOF_WANT:
+	case WIRE__FRAME__BODY_PROOF:
 	case WIRE__FRAME__BODY_SETTINGS:
 	case WIRE__FRAME__BODY_SLICE_DIGEST:
 	case WIRE__FRAME__BODY_SLICE_DIFFERS:

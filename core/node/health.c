@@ -2,7 +2,7 @@
  * health.c - sends the problems of this machine to the others, so that any node reports them.
  *
  * A machine sends all its conditions when they have changed, and again from time to time while it
- * has any; members add their faulty links, and the leader the members that are catching up. So a
+ * has any; members add their faulty links, and the leader the members that lack entries. So a
  * cluster without problems sends nothing. A client sends to its server, which forwards to the
  * members. Servers forward to their clients what members have sent, but not what other clients
  * have: there may be thousands.
@@ -19,6 +19,7 @@
 #include "core/reports/hangs.h"
 #include "core/reports/progress.h"
 #include "core/reports/reach.h"
+#include "core/reports/tolerance/proof.h"
 #include "core/store/store.h"
 
 #define CHECK_MS UINT64_C(1000)
@@ -34,6 +35,7 @@ static void send_if_due(struct node *n)
 	Wire__Health w = WIRE__HEALTH__INIT;
 	uint64_t unreached[RAFT_SERVERS_MAX], forwarded[RAFT_SERVERS_MAX];
 	uint64_t undialable[RAFT_SERVERS_MAX], without_room[RAFT_SERVERS_MAX];
+	uint64_t unproved[RAFT_VOTERS_MAX];
 	bool due, names_members;
 
 	w.node = n->o.raft.id;
@@ -41,6 +43,8 @@ static void send_if_due(struct node *n)
 	w.n_conditions = conditions_to_wire(n, conditions);
 	w.behind = behind;
 	w.n_behind = progress_to_wire(n, behind);
+	w.unproved = unproved;
+	w.n_unproved = proof_to_wire(n, unproved);
 	w.unreached = unreached;
 	w.n_unreached = reach_to_wire(n, LINK_FAULT_DOWN, unreached);
 	w.forwarded = forwarded;
@@ -49,8 +53,9 @@ static void send_if_due(struct node *n)
 	w.n_undialable = reach_to_wire(n, LINK_FAULT_UNDIALABLE, undialable);
 	w.without_room = without_room;
 	w.n_without_room = reach_to_wire(n, LINK_FAULT_NO_ROOM, without_room);
-	names_members =
-		w.n_behind + w.n_unreached + w.n_forwarded + w.n_undialable + w.n_without_room > 0;
+	names_members = w.n_behind + w.n_unproved + w.n_unreached + w.n_forwarded + w.n_undialable +
+				w.n_without_room >
+			0;
 	due = conditions_take_change(n) || names_members || h->named_members;
 	if (!due && (w.n_conditions == 0 || n->now_ms < h->sent_ms + REPEAT_MS)) {
 		return;
@@ -72,6 +77,9 @@ void health_tick(struct node *n)
 {
 	struct health *h = &n->own->health;
 
+	if (proof_tick(n)) {
+		send_if_due(n);
+	}
 	if (n->now_ms < h->checked_ms + CHECK_MS) {
 		return;
 	}
@@ -127,6 +135,7 @@ void health_frame(struct node *n, uint64_t from, Wire__Health *w)
 		store_check_soon(n);
 	}
 	progress_from_wire(n, w, n->now_ms + FORGET_MS);
+	proof_from_wire(n, w);
 	reach_from_wire(n, w);
 }
 

@@ -28,6 +28,8 @@
 #include "core/reports/past.h"
 #include "core/reports/problems.h"
 #include "core/reports/progress.h"
+#include "core/reports/tolerance/fresh_proof.h"
+#include "core/reports/tolerance/proof.h"
 #include "core/state/work.h"
 #include "core/store/store.h"
 
@@ -277,6 +279,12 @@ static void receive(struct node *n, uint64_t from, const Wire__Frame *f)
 	case WIRE__FRAME__BODY_HEALTH:
 		health_frame(n, from, f->health);
 		break;
+	case WIRE__FRAME__BODY_PROOF_WANT:
+		fresh_proof_want_frame(n, from, f->proof_want);
+		break;
+	case WIRE__FRAME__BODY_PROOF:
+		fresh_proof_frame(n, f->proof);
+		break;
 	case WIRE__FRAME__BODY_CLOCK_PROBE:
 		timekeeper_probe_frame(n, from, f->clock_probe);
 		break;
@@ -455,6 +463,8 @@ int node_new(const struct node_options *o, const struct env *env, const struct n
 	conditions_init(n);
 	settings_init(n);
 	progress_init(n);
+	proof_init(n);
+	fresh_proof_init(n);
 	past_init(n);
 	wire_up(n);
 	takeover_init(n, &start->predecessor);
@@ -511,6 +521,8 @@ void node_free(struct node *n)
 	settings_fini(n);
 	token_uses_fini(n);
 	progress_fini(n);
+	proof_fini(n);
+	fresh_proof_fini(n);
 	past_fini(n);
 	ring_fini(&n->ring);
 	ring_fini(&n->former_ring);
@@ -571,6 +583,7 @@ void node_tick(struct node *n)
 	past_tick(n);
 	problems_tick(n);
 	health_tick(n);
+	fresh_proof_tick(n);
 	if (!n->o.client) {
 		takeover_keep_alive(n);
 		members_tick(n);

@@ -12,7 +12,7 @@
 #include <stdint.h>
 
 enum raft_entry_kind {
-	RAFT_NOOP = 0,    /* a leader's first entry (thesis 6.4) */
+	RAFT_NOOP = 0,    /* a leader's first entry (thesis 6.4), or of raft_propose_noop() */
 	RAFT_COMMAND = 1, /* for the state machine */
 	RAFT_CONFIG = 2,  /* the cluster's servers, in force as soon as it is appended */
 };

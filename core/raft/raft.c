@@ -63,7 +63,8 @@ uint64_t raft_due(const struct raft *r)
 	return rlog_last(&r->log) - r->n_patient;
 }
 
-static int propose(struct raft *r, const void *data, size_t len, uint64_t *ret_index)
+static int propose(struct raft *r, enum raft_entry_kind kind, const void *data, size_t len,
+	uint64_t *ret_index)
 {
 	struct raft_entry *e;
 
@@ -73,7 +74,7 @@ static int propose(struct raft *r, const void *data, size_t len, uint64_t *ret_i
 	if (r->uncommitted_bytes >= r->o.uncommitted_bytes_max || raft_disk_is_behind(r)) {
 		return -ENOBUFS;
 	}
-	e = raft_entry_new(rlog_last(&r->log) + 1, r->term, RAFT_COMMAND, data, len);
+	e = raft_entry_new(rlog_last(&r->log) + 1, r->term, kind, data, len);
 	*ret_index = e->index;
 	raft_append_entry(r, e);
 	return 0;
@@ -89,7 +90,7 @@ int raft_propose(struct raft *r, const void *data, size_t len, uint64_t *ret_ind
 	if (!may_propose(r)) {
 		return -EAGAIN;
 	}
-	return r->readonly ? -ENOSPC : propose(r, data, len, ret_index);
+	return r->readonly ? -ENOSPC : propose(r, RAFT_COMMAND, data, len, ret_index);
 }
 
 int raft_propose_reserved(struct raft *r, const void *data, size_t len, uint64_t *ret_index)
@@ -102,7 +103,7 @@ int raft_propose_reserved(struct raft *r, const void *data, size_t len, uint64_t
 	if (r->readonly && r->reserve_used + len > r->o.reserve_bytes) {
 		return -ENOSPC;
 	}
-	rc = propose(r, data, len, ret_index);
+	rc = propose(r, RAFT_COMMAND, data, len, ret_index);
 	r->reserve_used += rc == 0 ? len : 0;
 	return rc;
 }
@@ -116,6 +117,16 @@ int raft_propose_patient(struct raft *r, const void *data, size_t len, uint64_t 
 		r->n_patient = n_patient + 1;
 	}
 	return rc;
+}
+
+int raft_propose_noop(struct raft *r)
+{
+	uint64_t index;
+
+	if (!may_propose(r)) {
+		return -EAGAIN;
+	}
+	return r->readonly ? -ENOSPC : propose(r, RAFT_NOOP, NULL, 0, &index);
 }
 
 void raft_log_durable(struct raft *r, uint64_t gen, uint64_t index)

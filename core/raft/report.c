@@ -23,6 +23,11 @@ bool raft_leader_ready(const struct raft *r)
 	return r->role == RAFT_LEADER && r->applied >= r->term_start;
 }
 
+uint64_t raft_term_start(const struct raft *r)
+{
+	return r->term_start;
+}
+
 uint64_t raft_commit(const struct raft *r)
 {
 	return r->commit;
@@ -56,6 +61,21 @@ uint64_t raft_last_index(const struct raft *r)
 uint64_t raft_durable_index(const struct raft *r)
 {
 	return r->durable;
+}
+
+uint64_t raft_durable_term(const struct raft *r)
+{
+	return r->durable_term;
+}
+
+uint64_t raft_stored_by(const struct raft *r, uint64_t id)
+{
+	const struct peer *p = raft_peer_find(r, id);
+
+	if (id == r->o.id) {
+		return r->durable;
+	}
+	return p != NULL ? p->match : 0;
 }
 
 uint64_t raft_queued_index(const struct raft *r)

@@ -13,6 +13,7 @@
 #define DETAIL_BYTES 256u
 #define MACHINES_MAX 4096u                  /* that have conditions; arbitrary */
 #define STALL_MS 1000u                      /* longer than the repair of a chunk takes; arbitrary */
+#define DISK_HANGS_CHECKS 5u                /* seconds; arbitrary */
 #define DISK_FULL_BYTES (UINT64_C(1) << 20) /* no snapshot and no chunk fits */
 #define INOTIFY_LATE_MS 10000u              /* twice the wait in a busy directory */
 #define DISK_FILLING_BYTES (UINT64_C(256) << 20) /* four periods of the default --snapshot-log */
@@ -25,12 +26,20 @@ struct machine {
 	UT_hash_handle hh;        /* conditions->others */
 };
 
+/* What the disk had confirmed at the last check. */
+struct disk_watch {
+	uint64_t index;
+	uint64_t term;
+	unsigned checks; /* in a row that have found a write under way, and nothing new */
+};
+
 struct conditions {
 	struct machine own;
 	bool changed;                 /* of `own` */
 	uint64_t until_ms[PROBLEMS_]; /* core_problem_occurred(); 0: until it is cleared */
 	uint64_t expires_unix_ms[CORE_CERTIFICATES_];
 	uint64_t inotify_lag_ms;
+	struct disk_watch disk;
 	struct machine *others; /* uthash by id; owned */
 };
 
@@ -135,6 +144,21 @@ static void refresh_disk(struct node *n)
 	(void)snprintf(text, sizeof text, "%" PRIu64 " MiB are free", n->disk_free >> 20);
 	put(n, PROBLEM_DISK_FULL, full ? "" : NULL);
 	put(n, PROBLEM_DISK_FILLING, filling && !full ? text : NULL);
+}
+
+/* This counts checks and not time: after a pause of the process, the disk's answer is only unread.
+ * On a full disk, a write waits for room. */
+static void refresh_writes(struct node *n)
+{
+	struct disk_watch *w = &n->conditions->disk;
+	struct disk_watch now = {raft_durable_index(n->raft), raft_durable_term(n->raft), 0};
+
+	if ((now.index < raft_queued_index(n->raft) || now.term < raft_term(n->raft)) &&
+		conditions_detail(n, n->o.raft.id, PROBLEM_DISK_FULL) == NULL) {
+		now.checks = now.index == w->index && now.term == w->term ? w->checks + 1 : 1;
+	}
+	*w = now;
+	put(n, PROBLEM_DISK_HANGS, now.checks > DISK_HANGS_CHECKS ? "" : NULL);
 }
 
 static void refresh_damage(struct node *n)
@@ -246,6 +270,9 @@ void conditions_refresh(struct node *n)
 	struct machine *m, *next;
 
 	refresh_disk(n);
+	if (!n->o.client) {
+		refresh_writes(n);
+	}
 	refresh_damage(n);
 	refresh_quota(n);
 	refresh_shares(n);

@@ -77,14 +77,28 @@ static const struct problem_row rows[PROBLEMS_] = {
 		.see = "reference/machines.md#a-client-must-reach-several-servers"},
 	[PROBLEM_CATCHING_UP] = {"catching_up", "node", "node", PROBLEM_WARNING, SEEN_BY_ALL,
 		"CoordfsNodeBehind", "5m", "is catching up",
-		"wait. If there is no progress, check its disk and its link to the leader",
+		"wait. If it stays behind, check its disk and its link to the leader",
 		.cause = "a member receives a snapshot, or is 3 seconds behind, as with a slow "
-			 "link or a frozen disk"},
+			 "link or a slow disk"},
+	[PROBLEM_NOT_STORING] = {"not_storing", "node", "node", PROBLEM_CRITICAL, SEEN_BY_ALL,
+		"CoordfsNotStoring", "0s", "runs, but stores no entries of the log",
+		"check its disk, its log, and its link to the leader, also with large packets. "
+		"Stop no other server meanwhile",
+		.cause = "a member runs and lacks entries, but has confirmed nothing for 10 "
+			 "seconds, or no part of a snapshot for a minute. `disk_hangs` replaces it",
+		.see = "reference/monitoring.md#how-many-servers-may-fail"},
 	[PROBLEM_CLOCK] = {"clock", "clock", "node", PROBLEM_WARNING, SEEN_BY_ALL,
 		"CoordfsClockWrong", "5m", "the clock is off the cluster's time",
 		"run NTP on that machine",
 		.cause = "the wall clock of a server or client is more than 2 seconds off the "
 			 "cluster's time"},
+	[PROBLEM_DISK_HANGS] = {"disk_hangs", "disk", "node", PROBLEM_CRITICAL, SEEN_BY_MACHINE,
+		"CoordfsDiskHangs", "0s", "the disk with the data hangs: writes do not end",
+		"look for errors of that disk in `dmesg`, and for a frozen file system. Repair "
+		"the disk or replace the node, and stop no other server meanwhile",
+		.cause = "a server has waited for 5 seconds for a write of its log, although its "
+			 "disk has room",
+		.see = "reference/monitoring.md#how-many-servers-may-fail"},
 	[PROBLEM_DISK_FULL] = {"disk_full", "disk", "node", PROBLEM_CRITICAL, SEEN_BY_MACHINE,
 		"CoordfsDiskLow", "0s", "the disk with the data is full: changes may be refused",
 		"make room on that disk, but delete nothing below --dir",

@@ -31,7 +31,6 @@
 #define READ_MS 70000u
 #define PENDING_MS 1000u /* for the first answers; arbitrary */
 #define ASKED_MAX 100u   /* queues; each costs a frame to its owner */
-#define STALLED_MS 5000u /* without progress; arbitrary */
 /* A host without a client is reported until so many times --worry-after have passed. Arbitrary. */
 #define GONE_WORRIES UINT64_C(30)
 /* Without a timeout, a job counts as hung after so many times --worry-after. Arbitrary. */
@@ -146,16 +145,24 @@ static struct problem of_member(enum core_problem what, uint64_t id, char ret_na
 static void add_progress(const struct problems *p, const Wire__Progress *w)
 {
 	const unsigned shift = w->snapshot ? 20 : 0;
-	char name[24], stalled[64] = "";
+	char name[24];
+	struct problem found = of_member(PROBLEM_CATCHING_UP, w->node, name);
 
-	if (w->stalled_ms >= STALLED_MS) {
-		(void)snprintf(stalled, sizeof stalled, ", and has made no progress for %s",
-			span_of(w->stalled_ms).text);
+	if (conditions_detail(p->node, w->node, PROBLEM_DISK_HANGS) != NULL) {
+		return;
 	}
-	add(p, of_member(PROBLEM_CATCHING_UP, w->node, name),
-		"is catching up: it has %" PRIu64 " of %" PRIu64 " %s%s", w->done >> shift,
-		w->total >> shift, w->snapshot ? "MiB of a snapshot" : "entries of the log",
-		stalled);
+	if (!progress_has_stopped(w)) {
+		add(p, found, "is catching up: it has %" PRIu64 " of %" PRIu64 " %s",
+			w->done >> shift, w->total >> shift,
+			w->snapshot ? "MiB of a snapshot" : "entries of the log");
+		return;
+	}
+	found.what = PROBLEM_NOT_STORING;
+	if (conditions_detail(p->node, w->node, PROBLEM_DISK_FULL) != NULL) {
+		found.advice = problem_row(PROBLEM_DISK_FULL)->advice;
+	}
+	add(p, found, "runs, but has stored nothing of the log for %s",
+		span_of(w->stalled_ms).text);
 }
 
 /* Add the worst fault of any member's link to this one. */

@@ -2,12 +2,19 @@
  * progress.c - finds the members that are catching up.
  *
  * A member is catching up if it answers the leader, and either receives a snapshot or lacks an
- * entry that was committed some seconds ago. The leader's own disk is measured in the same way.
+ * entry that was committed some seconds ago. So is any running member that lacks an entry and makes
+ * no progress: it cannot even answer a new leader until it has stored the term. The leader's own
+ * disk is measured in the same way.
  */
 #include "core/reports/progress.h"
 
-#define SAMPLES 3u               /* measurements for which an entry must have been committed */
-#define SILENT_MS UINT64_C(3000) /* a member that has not answered for so long is away instead */
+#define SAMPLES 3u                /* measurements for which an entry must have been committed */
+#define SILENT_MS UINT64_C(3000)  /* a member that has not answered for so long is away instead */
+#define STALLED_MS UINT64_C(5000) /* without progress; arbitrary, as are the next two */
+#define STOPPED_MS UINT64_C(10000)
+#define SNAPSHOT_STOPPED_MS UINT64_C(60000) /* the last part is confirmed when all is loaded */
+#define STEP_MAX_MS                                                                                \
+	UINT64_C(2000) /* a longer time between measurements is the leader's own pause */
 /* The size of a snapshot with a backlog is known only at its end: SNAP_TOTAL_UNKNOWN. */
 #define SIZE_UNKNOWN (UINT64_C(1) << 48)
 
@@ -18,6 +25,9 @@ struct progress {
 	uint64_t commits[SAMPLES]; /* at the last measurements, oldest first */
 	size_t n;
 	Wire__Progress members[RAFT_SERVERS_MAX];
+	/* On the leader: all running members that lacked any entry at the last measurement. */
+	size_t n_lacking;
+	Wire__Progress lacking[RAFT_SERVERS_MAX];
 };
 
 const Wire__Progress *progress_of(const struct node *n, uint64_t member)
@@ -33,57 +43,91 @@ const Wire__Progress *progress_of(const struct node *n, uint64_t member)
 	return NULL;
 }
 
-static bool is_behind(const struct node *n, const struct raft_peer_report *peer)
+bool progress_has_stopped(const Wire__Progress *w)
 {
-	return peer->heard_ms != 0 && n->now_ms < peer->heard_ms + SILENT_MS &&
-	       (peer->snapshot || peer->match < n->progress->commits[0]);
+	return w->stalled_ms >= (w->snapshot ? SNAPSHOT_STOPPED_MS : STOPPED_MS);
+}
+
+uint64_t progress_due_index(const struct node *n)
+{
+	return n->progress->commits[0];
+}
+
+static bool answers(const struct node *n, const struct raft_peer_report *peer)
+{
+	return peer->heard_ms != 0 && n->now_ms < peer->heard_ms + SILENT_MS;
+}
+
+static bool runs(const struct node *n, const struct raft_peer_report *peer)
+{
+	return answers(n, peer) || (state_session_of_node(n->state, peer->id) != NULL &&
+					   n->env->silent_ms(n->env->ctx, peer->id) < SILENT_MS);
 }
 
 static Wire__Progress measure(const struct node *n, const struct raft_peer_report *peer)
 {
-	const Wire__Progress *before = progress_of(n, peer->id);
+	const struct progress *p = n->progress;
 	Wire__Progress w = WIRE__PROGRESS__INIT;
 
 	w.node = peer->id;
 	w.snapshot = peer->snapshot;
 	w.done = peer->snapshot ? peer->snapshot_sent : peer->match;
-	w.total = peer->snapshot ? peer->snapshot_bytes : raft_commit(n->raft);
+	w.total = peer->snapshot ? peer->snapshot_bytes : raft_last_index(n->raft);
 	if (w.snapshot && (w.total == 0 || w.total >= SIZE_UNKNOWN)) {
 		w.total = MAX(state_store_bytes(n->state), w.done);
 	}
-	if (before != NULL && before->done == w.done) {
-		w.stalled_ms = before->stalled_ms + n->now_ms - n->progress->measured_ms;
+	for (const Wire__Progress *before = p->lacking; before < p->lacking + p->n_lacking;
+		before++) {
+		if (before->node == w.node && before->done == w.done) {
+			w.stalled_ms =
+				before->stalled_ms + MIN(n->now_ms - p->measured_ms, STEP_MAX_MS);
+		}
 	}
 	return w;
+}
+
+static void measure_all(struct node *n)
+{
+	struct progress *p = n->progress;
+	struct raft_peer_report peers[RAFT_SERVERS_MAX];
+	Wire__Progress lacking[RAFT_SERVERS_MAX];
+	size_t n_peers =
+		MIN(raft_peers(n->raft, peers, RAFT_SERVERS_MAX - 1), RAFT_SERVERS_MAX - 1);
+	size_t count = 0;
+
+	peers[n_peers++] = (struct raft_peer_report){
+		.id = n->o.raft.id, .match = raft_durable_index(n->raft), .heard_ms = n->now_ms};
+	p->n = 0;
+	for (const struct raft_peer_report *peer = peers; peer < peers + n_peers; peer++) {
+		const bool is_late = peer->snapshot || peer->match < progress_due_index(n);
+
+		if (peer->match >= raft_last_index(n->raft) || !runs(n, peer)) {
+			continue;
+		}
+		lacking[count] = measure(n, peer);
+		if ((is_late && answers(n, peer)) || lacking[count].stalled_ms >= STALLED_MS) {
+			p->members[p->n++] = lacking[count];
+		}
+		count++;
+	}
+	memcpy(p->lacking, lacking, count * sizeof *lacking);
+	p->n_lacking = count;
+	p->leader = n->o.raft.id;
+	p->until_ms = UINT64_MAX;
 }
 
 void progress_measure(struct node *n)
 {
 	struct progress *p = n->progress;
-	struct raft_peer_report peers[RAFT_SERVERS_MAX];
-	Wire__Progress behind[RAFT_SERVERS_MAX];
-	size_t n_peers, count = 0;
 
 	if (n->o.client) {
 		return;
 	}
 	if (node_leads(n)) {
-		n_peers =
-			MIN(raft_peers(n->raft, peers, RAFT_SERVERS_MAX - 1), RAFT_SERVERS_MAX - 1);
-		peers[n_peers++] = (struct raft_peer_report){.id = n->o.raft.id,
-			.match = raft_durable_index(n->raft),
-			.heard_ms = n->now_ms};
-		for (const struct raft_peer_report *peer = peers; peer < peers + n_peers; peer++) {
-			if (is_behind(n, peer)) {
-				behind[count++] = measure(n, peer);
-			}
-		}
-		memcpy(p->members, behind, count * sizeof *behind);
-		p->n = count;
-		p->leader = n->o.raft.id;
-		p->until_ms = UINT64_MAX;
-	} else if (p->leader == n->o.raft.id) {
-		p->n = 0;
+		measure_all(n);
+	} else {
+		p->n_lacking = 0;
+		p->n = p->leader == n->o.raft.id ? 0 : p->n;
 	}
 	memmove(p->commits, p->commits + 1, (SAMPLES - 1) * sizeof *p->commits);
 	p->commits[SAMPLES - 1] = raft_commit(n->raft);

@@ -18,5 +18,9 @@ size_t progress_to_wire(const struct node *n, Wire__Progress *ret_list[RAFT_SERV
 void progress_from_wire(struct node *n, const Wire__Health *w, uint64_t until_ms);
 /* NULL: the member is not known to be catching up. */
 const Wire__Progress *progress_of(const struct node *n, uint64_t member);
+/* Has the member made no progress for longer than any step takes? */
+bool progress_has_stopped(const Wire__Progress *w);
+/* The last entry that was committed some seconds ago, and that each member should have by now. */
+uint64_t progress_due_index(const struct node *n);
 
 #endif

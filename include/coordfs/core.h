@@ -465,9 +465,6 @@ struct core_health {
 };
 
 void core_health(struct core *c, struct core_health *ret_health);
-/* Why it is not safe to stop another voter now, as a literal; NULL: it is. A client is ready when
- * it has a session. */
-const char *core_why_unready(struct core *c);
 
 /* --- the operator --------------------------------------------------------------------------- */
 

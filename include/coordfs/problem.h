@@ -23,7 +23,9 @@ enum core_problem {
 	PROBLEM_MEMBER_UNDIALABLE,
 	PROBLEM_SINGLE_SERVER,
 	PROBLEM_CATCHING_UP,
+	PROBLEM_NOT_STORING,
 	PROBLEM_CLOCK,
+	PROBLEM_DISK_HANGS,
 	PROBLEM_DISK_FULL,
 	PROBLEM_DISK_FILLING,
 	PROBLEM_SNAPSHOT_FAILED,
@@ -118,5 +120,23 @@ enum core_certificate {
 
 /* This machine uses a certificate that expires at `unix_ms`. 0: it uses none that expires. */
 void core_certificate_expires(struct core *c, enum core_certificate which, uint64_t unix_ms);
+
+/* --- /readyz: is it safe to stop another voter now? ------------------------------------------ */
+
+struct core_ready_check;
+
+/* `why_not`: as core_why_unready() returns it. */
+typedef void core_ready_fn(void *arg, const char *why_not);
+
+/* Why it is not safe by what this machine knows already, as a literal; NULL: it knows no reason. A
+ * client is ready when it has a session. */
+const char *core_why_unready(struct core *c);
+/* false: core_why_unready() is the whole answer. That is so if it has a reason, on a client, and
+ * under a leader of an older release. */
+bool core_ready_needs_proof(struct core *c);
+/* Wait until each voter has stored an entry that the leader has appended after this call. `done` is
+ * called once, in a later turn and within 2.5 seconds, unless the check is forgotten before. */
+struct core_ready_check *core_ready_check(struct core *c, core_ready_fn *done, void *arg);
+void core_ready_forget(struct core *c, struct core_ready_check *check);
 
 #endif

@@ -8,6 +8,7 @@
 #include <cjson/cJSON.h>
 
 #include "core/base/base.h"
+#include "include/coordfs/problem.h"
 
 /* --- reports ---------------------------------------------------------------------------------- */
 
@@ -151,6 +152,51 @@ const struct tour_kind tour_of_reports = {"reports",
 	(const struct tour_step[]){{read_reports}, {check_health}, {check_rights},
 		{report_problems}, {report_acts}, {NULL}},
 	.on_clients = true};
+
+/* --- /readyz ---------------------------------------------------------------------------------- */
+
+/* core_ready_fn. A voter that was promoted or removed meanwhile may have proved nothing. */
+static void is_checked(void *tour, const char *why_not)
+{
+	struct tour *t = tour;
+	const struct raft_config *config = raft_config(node_raft(t->node->node));
+	size_t n_voters = 0, n_proved = 0;
+
+	t->ready_check = NULL;
+	for (const struct raft_server *s = config->servers; s < config->servers + config->n; s++) {
+		n_voters += s->voter;
+		n_proved += s->voter && disk_last(&t->node->sim->nodes[s->id].disk) > t->index;
+	}
+	TOUR_CHECK(t, why_not != NULL || n_proved == n_voters || n_voters != t->calls);
+	tour_go_on(t);
+}
+
+static void check_readiness(struct tour *t)
+{
+	const struct raft *raft = node_raft(t->node->node);
+	const struct raft_config *config = raft_config(raft);
+
+	if (!core_ready_needs_proof(t->core)) {
+		tour_go_on(t);
+		return;
+	}
+	t->index = raft_commit(raft);
+	for (size_t i = 0; i < config->n; i++) {
+		t->calls += config->servers[i].voter;
+	}
+	core_ready_forget(t->core, core_ready_check(t->core, is_checked, t)); /* is never called */
+	t->ready_check = core_ready_check(t->core, is_checked, t);
+}
+
+static void forget_check(struct tour *t)
+{
+	if (t->ready_check != NULL) {
+		core_ready_forget(t->core, t->ready_check);
+	}
+}
+
+const struct tour_kind tour_of_readiness = {
+	"readiness", (const struct tour_step[]){{check_readiness}, {NULL}}, .leave = forget_check};
 
 /* --- snapshots, as for a backup --------------------------------------------------------------- */
 

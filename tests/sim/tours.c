@@ -11,7 +11,8 @@
 
 static const struct tour_kind *const kinds[] = {&tour_of_values, &tour_of_secrets,
 	&tour_of_ephemeral_values, &tour_of_queues, &tour_of_leased_messages, &tour_of_names,
-	&tour_of_notices, &tour_of_leases, &tour_of_reports, &tour_of_snapshots, &tour_of_tokens};
+	&tour_of_notices, &tour_of_leases, &tour_of_reports, &tour_of_readiness, &tour_of_snapshots,
+	&tour_of_tokens};
 
 struct tours {
 	struct rng rng;

@@ -38,6 +38,7 @@ struct tour {
 	struct core_pop *pop;
 	struct core_withheld withheld;
 	struct core_look *look;
+	struct core_ready_check *ready_check;
 	struct core_watch watch;
 	struct core_lease_ref ref;
 	struct core_lease lease;
@@ -63,7 +64,7 @@ struct tour_kind {
 extern const struct tour_kind tour_of_values, tour_of_secrets, tour_of_ephemeral_values;
 extern const struct tour_kind tour_of_queues, tour_of_leased_messages;
 extern const struct tour_kind tour_of_names, tour_of_notices, tour_of_leases;
-extern const struct tour_kind tour_of_reports, tour_of_snapshots, tour_of_tokens;
+extern const struct tour_kind tour_of_reports, tour_of_readiness, tour_of_snapshots, tour_of_tokens;
 
 /* --- for steps -------------------------------------------------------------------------------- */
 

@@ -90,6 +90,7 @@ unit_tests = [
   ['node/failed_jobs', 'core', [], node_world],
   ['node/handoff_node', 'core', [], node_world],
   ['node/hangs', 'core', [], node_world],
+  ['node/proof', 'core', [], node_world],
   ['node/readiness', 'core', [], node_world],
   ['node/tolerance', 'core'],
   ['node/alarms', 'core', [], node_world],

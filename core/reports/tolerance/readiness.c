@@ -2,12 +2,15 @@
  * readiness.c - gathers what this machine knows of the voters. From these facts follow the failure
  * tolerance, and whether a rolling restart may go on to the next machine.
  *
- * The other servers report only their faults (core/node/health.c), as those of older releases do.
+ * Whether a voter stores entries is measured (proof.h). Beyond that, the other servers report only
+ * their faults (core/node/health.c), as those of older releases do.
  */
 #include "core/reports/tolerance/readiness.h"
 
+#include "include/coordfs/problem.h"
 #include "core/reports/conditions.h"
 #include "core/reports/reach.h"
+#include "core/reports/tolerance/proof.h"
 #include "core/reports/tolerance/tolerance.h"
 
 /* Entries are on their way at any time. Arbitrary: a node applies so many in a few milliseconds. */
@@ -18,12 +21,14 @@ static bool has_caught_up(const struct raft *r)
 	return MIN(raft_applied(r), raft_durable_index(r)) + BEHIND_MAX >= raft_leader_told(r);
 }
 
-/* PROBLEM_WRITE_FAILED does not count: it is about other files than the log. */
-static bool can_write(const struct node *n, uint64_t member)
+/* With these problems a server still stores entries, but cannot be relied on. A disk that hangs
+ * matters here only under a leader of an older release, which demands no proof. */
+static bool is_sound(const struct node *n, uint64_t member)
 {
 	return conditions_detail(n, member, PROBLEM_DISK_FULL) == NULL &&
 	       conditions_detail(n, member, PROBLEM_STALLED) == NULL &&
-	       conditions_detail(n, member, PROBLEM_DIR_REMOVED) == NULL;
+	       conditions_detail(n, member, PROBLEM_DIR_REMOVED) == NULL &&
+	       conditions_detail(n, member, PROBLEM_DISK_HANGS) == NULL;
 }
 
 static size_t list_voters(
@@ -55,7 +60,7 @@ static struct voter_facts gather(const struct node *n)
 		if (id != n->o.raft.id || has_caught_up(n->raft)) {
 			f.caught_up |= 1u << a;
 		}
-		if (can_write(n, id)) {
+		if (!proof_is_missing(n, id) && is_sound(n, id)) {
 			f.can_write |= 1u << a;
 		}
 		for (unsigned b = 0; b < f.n_voters; b++) {

@@ -99,7 +99,15 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: is catching up"
-          description: "Next step: wait. If there is no progress, check its disk and its link to the leader."
+          description: "Next step: wait. If it stays behind, check its disk and its link to the leader."
+      - alert: CoordfsNotStoring
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="not_storing"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="not_storing"}, "node", "$1", "exported_node", "(.+)"))
+        for: 0s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: runs, but stores no entries of the log"
+          description: "Next step: check its disk, its log, and its link to the leader, also with large packets. Stop no other server meanwhile."
       - alert: CoordfsClockWrong
         expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="clock"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
           or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="clock"}, "node", "$1", "exported_node", "(.+)"))
@@ -108,6 +116,14 @@ groups:
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: the clock is off the cluster's time"
           description: "Next step: run NTP on that machine."
+      - alert: CoordfsDiskHangs
+        expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="disk_hangs"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
+          or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="disk_hangs"}, "node", "$1", "exported_node", "(.+)"))
+        for: 0s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: the disk with the data hangs: writes do not end"
+          description: "Next step: look for errors of that disk in `dmesg`, and for a frozen file system. Repair the disk or replace the node, and stop no other server meanwhile."
       - alert: CoordfsDiskLow
         expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="disk_full"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
           or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="disk_full"}, "node", "$1", "exported_node", "(.+)"))

@@ -53,7 +53,7 @@ each_node_comes_back_with_what_was_committed() {
 	done
 }
 
-can_spare_no_voter() { curl -s --unix-socket "$(socket_of "$1")" http://localhost/readyz | grep 'a voter is not live'; } # NODE
+can_spare_no_voter() { curl -s --unix-socket "$(socket_of "$1")" http://localhost/readyz | grep not_ready; } # NODE
 
 # A store to a mapped file waits while its file system is frozen. A lock that is delegated needs no write to the log.
 a_frozen_disk_does_not_block_the_node() {
@@ -65,12 +65,12 @@ a_frozen_disk_does_not_block_the_node() {
 	(flock "$(lock 1 frozen)" true && ctl lock run leased -- true && ctl queue push pushed job && cat "$cluster/mnt1/status/raft" && : >"$work/answered") &
 	job=$!
 	comes_true $((3000 * SLOW)) test -e "$work/answered" || job=""
-	comes_true $((20000 * SLOW)) reports 2 catching_up 'node 1: is catching up' || job=""
-	comes_true $((3000 * SLOW)) can_spare_no_voter 2 || job=""
+	can_spare_no_voter 2 || job=""
+	comes_true $((20000 * SLOW)) reports 2 disk_hangs 'disk: on node 1, the disk with the data hangs' || job=""
 	fsfreeze -u "$cluster/node1"
 	[ -n "$job" ] || fail "the node has waited for its disk, or the status or /readyz does not report it"
 	wait "$job"
-	goes 2 catching_up
+	goes 2 disk_hangs
 	wait_until 20 report_on "$cluster/node2" readyz
 }
 

@@ -338,7 +338,7 @@ static void disk_carry_out(struct box *b, const struct disk_op *op)
 /* Operations that are queued meanwhile wait for the next call. */
 bool disk_work(struct box *b)
 {
-	struct disk_op *last = b->ops == NULL ? NULL : b->ops->prev;
+	struct disk_op *last = b->ops == NULL || b->disk_hangs ? NULL : b->ops->prev;
 	bool more = last != NULL;
 
 	while (more) {

@@ -61,6 +61,7 @@ struct box {
 	bool moves_fail; /* env->save_moves() fails */
 
 	struct disk_op *ops; /* queued, not yet carried out */
+	bool disk_hangs;     /* they stay queued */
 	struct wire_buf own; /* the snapshot being taken */
 	uint64_t own_index;
 	uint64_t own_term;

@@ -98,7 +98,7 @@ static void only_a_problem_that_stops_the_log_costs_a_server(void **state)
 
 	for (enum core_problem what = 0; what < PROBLEM_UNKNOWN; what++) {
 		const bool stops_log = what == PROBLEM_DISK_FULL || what == PROBLEM_STALLED ||
-				       what == PROBLEM_DIR_REMOVED;
+				       what == PROBLEM_DIR_REMOVED || what == PROBLEM_DISK_HANGS;
 
 		core_problem_set(core_at(w, 2), what, NULL);
 		assert_int_equal(readiness_tolerance(node_at(w, 2)), stops_log ? 0 : 1);
