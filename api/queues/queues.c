@@ -290,6 +290,7 @@ static void carry_out(
 		result->spared = fail(job, receipt);
 		break;
 	case CORE_RECEIPT_RETURN:
+		core_queue_note_return(job->api->o.core, job->queue, job->id, receipt->reason);
 		if (receipt->delay_ms != 0) {
 			core_pop_put_off(job->api->o.core, job->pop, receipt->delay_ms);
 		} else {

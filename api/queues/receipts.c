@@ -412,8 +412,9 @@ void api_queue_nack(struct api *a, struct http_request *r, const struct fields *
 		begin(a, r, f, &receipt);
 	} else if (receipt.delay_ms == 0 || may_put_off(r, f)) {
 		begin(a, r, f,
-			&(struct core_receipt){
-				.verb = CORE_RECEIPT_RETURN, .delay_ms = receipt.delay_ms});
+			&(struct core_receipt){.verb = CORE_RECEIPT_RETURN,
+				.delay_ms = receipt.delay_ms,
+				.reason = receipt.reason});
 	}
 }
 

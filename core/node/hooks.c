@@ -237,6 +237,10 @@ static void on_queue(void *ctx, const struct queue_event *e)
 {
 	struct node *n = ctx;
 
+	if (e->kind == QUEUE_NOTED) {
+		feed_queue_event(n, e);
+		return;
+	}
 	if (n->lease.opened != 0) { /* until then, the node replays the log */
 		n->messages_pushed += e->kind == QUEUE_PUSHED ? e->n : 0;
 		n->messages_done += e->kind == QUEUE_ACKED;

@@ -80,7 +80,8 @@ static void keep_expected(struct node *n, struct expected_worker *e)
 void core_queue_expect_worker(struct core *c, uint64_t queue, uint64_t machine)
 {
 	struct node *n = node_of_core(c);
-	struct expected_worker *e = expected_of(n, (struct expected_key){queue, machine});
+	struct expected_worker *e =
+		expected_of(n, (struct expected_key){queue, machine_of_worker(n, machine)});
 
 	if (n->now_ms >= e->tell_ms) {
 		struct core_count *count = core_queue_count(c, queue, NULL, NULL);
@@ -88,7 +89,7 @@ void core_queue_expect_worker(struct core *c, uint64_t queue, uint64_t machine)
 		e->tell_ms = n->now_ms + CORE_EXPECT_WORKER_MS;
 		keep_expected(n, e);
 		count->tells = true;
-		count->machine = machine;
+		count->machine = e->key.machine;
 	}
 }
 
@@ -105,10 +106,11 @@ void core_queue_note_pause(
 	struct core_count *count = core_queue_count(c, queue, NULL, NULL);
 
 	count->tells = true;
-	count->machine = worker->machine;
+	count->machine = machine_of_worker(node_of_core(c), worker->machine);
 	count->pause_ms = pause_ms;
 	count->workers = xcalloc(1, sizeof *count->workers);
 	count->workers->worker = *worker;
+	count->workers->worker.machine = count->machine;
 }
 
 void counts_repeat_expected(struct node *n, uint64_t owner)

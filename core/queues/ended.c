@@ -21,7 +21,7 @@ static void add(struct failures *f, const struct delivery *d)
 
 	worker_blame(&d->worker,
 		d->overdue ? "has not finished within the timeout of the queue"
-			   : REASON_SESSION_LOST,
+			   : CORE_REASON_VANISHED,
 		&f->text);
 	f->ids[f->n] = d->id;
 	f->attempts[f->n] = d->attempt;

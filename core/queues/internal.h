@@ -715,7 +715,6 @@ void finish_tick(struct node *n);
 void watches_event(struct node *n, const struct queue_event *e);
 
 /* lost_runs.c */
-#define REASON_SESSION_LOST "has vanished: its machine has lost its session"
 /* Is this a last delivery, and will its consumer's node log it before a worker sees it? */
 bool is_logged_last_run(const struct node *n, const struct delivery *d);
 /* The session is lost, and the pops do not know yet. */
@@ -733,6 +732,8 @@ void lost_run_adopt(struct node *n, uint64_t from, const Wire__QueueHeldPop *w);
 /* machines.c */
 /* The machine of a worker that this node serves. `machine`: as in struct core_worker. */
 uint64_t machine_id(const struct node *n, uint64_t node, uint64_t machine);
+/* What a worker of this node sends as its `machine`. */
+uint64_t machine_of_worker(const struct node *n, uint64_t machine);
 /* Name the worker's machine in a QueueFail that has `avoid`. */
 void machine_blame(const struct node *n, const struct core_worker *worker, Wire__Command *command);
 /* The machine has a worker on this queue now. */

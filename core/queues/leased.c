@@ -410,6 +410,7 @@ struct core_queue_op *core_lease_receipt(struct core *c, uint64_t lease,
 		ret_result->spared = w.op.fail.spare;
 		break;
 	case CORE_RECEIPT_RETURN:
+		core_queue_note_return(c, found.queue, m->public_id, receipt->reason);
 		if (receipt->delay_ms == 0) {
 			leased_command_init(&w, &found, WIRE__QUEUE_LEASE__WHAT__RETURN);
 			break;

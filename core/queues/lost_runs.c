@@ -86,7 +86,7 @@ void lost_runs_shutdown(struct node *n)
 {
 	for (struct core_pop *p = node_lives(n) ? n->queues->pops : NULL; p != NULL; p = p->next) {
 		if (is_running(p) && p->reason.len == 0) { /* it goes to the whole batch */
-			core_pop_blame(p, REASON_SESSION_LOST);
+			core_pop_blame(p, CORE_REASON_VANISHED);
 		}
 		if (is_running(p)) {
 			submit_failure(n, p);

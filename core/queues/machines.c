@@ -7,6 +7,7 @@
  * to no node, so the owner finds it in the state.
  */
 #include <utlist.h>
+#include <xxhash.h>
 
 #include "include/coordfs/guess.h"
 #include "core/queues/internal.h"
@@ -28,6 +29,16 @@ static bool is_named(const struct node *n, uint64_t machine)
 uint64_t machine_id(const struct node *n, uint64_t node, uint64_t machine)
 {
 	return is_named(n, machine) ? machine : node;
+}
+
+/* A client gets a new number with each start, so it is known by its host name, as a worker that
+ * comes over TCP is. */
+uint64_t machine_of_worker(const struct node *n, uint64_t machine)
+{
+	if (machine == 0 && n->o.client && n->o.host[0] != '\0') {
+		return XXH3_64bits(n->o.host, strlen(n->o.host));
+	}
+	return machine;
 }
 
 void machine_blame(const struct node *n, const struct core_worker *worker, Wire__Command *command)

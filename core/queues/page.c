@@ -48,6 +48,16 @@ struct filling {
 	size_t len; /* of its messages, each with a newline */
 };
 
+/* If the job was given back after its last failure, that reason takes the place of the failure. */
+static void add_return_reason(const struct queue *q, Wire__LookedMessage *w)
+{
+	if (q->return_reason != NULL && q->failing.last_id == w->public_id) {
+		w->reason = wire_name(q->return_reason, strlen(q->return_reason));
+		w->output.len = 0;
+		w->failed_unix_ms = 0;
+	}
+}
+
 /* Returns false if the page has no room for the message. */
 static bool add(struct filling *f, const struct queue *q, const struct message *m)
 {
@@ -75,8 +85,10 @@ static bool add(struct filling *f, const struct queue *q, const struct message *
 	w->key = wire_name(t.key.data, t.key.len);
 	w->reason = wire_name(t.reason.data, t.reason.len);
 	w->failed_unix_ms = t.failed_unix_ms;
-	if (f->listing->start == CORE_LIST_PUBLIC_IDS && f->listing->count == 1) {
+	if (f->listing->start == CORE_LIST_PUBLIC_IDS && f->listing->count == 1 &&
+		!f->listing->no_data) {
 		w->output = wire_name(t.output.data, t.output.len);
+		add_return_reason(q->of != NULL ? q->of : q, w);
 	}
 	w->dead = queue_is_dead_letters(q);
 	w->due_unix_ms = r != NULL ? due_unix_ms(f->node, r) : 0;

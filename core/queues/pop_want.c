@@ -43,6 +43,7 @@ struct core_pop *core_reader_pop(struct core *c, uint64_t queue, uint64_t reader
 	p->wait = how == CORE_POP_WAITS || how == CORE_POP_POLLS;
 	p->ahead = how == CORE_POP_AHEAD || how == CORE_POP_POLLS;
 	p->asked_ms = n->now_ms;
+	p->worker.machine = machine_of_worker(n, 0);
 	p->node = n;
 	p->done = done;
 	p->arg = arg;

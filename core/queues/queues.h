@@ -63,7 +63,12 @@ void queue_describe(const struct node *n, const struct queue *q, struct core_que
  * false: other nodes than the owner know these only for some seconds after core_queue_count(). */
 bool queue_known_counts(const struct node *n, uint64_t queue, struct core_queue_counts *ret_counts,
 	struct core_queue_worker *ret_slowest);
-/* May the last delivery be so recent that the rate allows none now? */
+/* How old are those counts? */
+uint64_t queue_counts_age_ms(const struct node *n, uint64_t queue);
+/* On the owner: tell all nodes, through the log, that a job has been running for so long. */
+void queue_note_running(struct node *n, uint64_t queue, uint64_t age_ms);
+/* May the rate have held back a delivery within the last --worry-after? A rate whose interval is
+ * short beside that time explains no such wait, so the answer is no then. */
 bool queue_waits_for_rate(const struct node *n, const struct queue *q);
 /* Was a finished job dropped for room that the queue would still keep? */
 bool queue_lacks_results(const struct node *n, const struct queue *q);

@@ -38,8 +38,11 @@ static uint64_t steady_now_ms(const struct node *n)
 
 bool queue_waits_for_rate(const struct node *n, const struct queue *q)
 {
-	return q->attr.rate != 0 && q->gives_until_ms != 0 &&
-	       steady_now_ms(n) < q->gives_until_ms + (uint64_t)(interval_ns(q->attr.rate) / MS_NS);
+	const uint64_t interval_ms =
+		q->attr.rate != 0 ? (uint64_t)(interval_ns(q->attr.rate) / MS_NS) : 0;
+
+	return interval_ms > n->o.worry_ms / 4 && q->gives_until_ms != 0 &&
+	       steady_now_ms(n) < q->gives_until_ms + interval_ms + n->o.worry_ms;
 }
 
 /* A former owner may have given a message at the end of its promise. No interval has two days. */

@@ -6,6 +6,7 @@
 void core_pop_set_worker(struct core_pop *pop, const struct core_worker *worker)
 {
 	pop->worker = *worker;
+	pop->worker.machine = machine_of_worker(pop->node, worker->machine);
 	sync_soon(pop->node);
 }
 
@@ -279,4 +280,43 @@ bool queue_known_counts(const struct node *n, uint64_t queue, struct core_queue_
 		*ret_slowest = told->oldest;
 	}
 	return told != NULL;
+}
+
+uint64_t queue_counts_age_ms(const struct node *n, uint64_t queue)
+{
+	const struct told_counts *told = counts_told(n, queue);
+
+	if (told == NULL || (queue_owner(n, queue) == n->o.raft.id && node_lives(n))) {
+		return 0;
+	}
+	return n->now_ms - told->at_ms;
+}
+
+static void submit_note(struct node *n, Wire__QueueAck *w)
+{
+	if (node_lives(n) && !n->stopping && !n->draining) {
+		(void)submit_command(n, WIRE_COMMAND(QUEUE_ACK, queue_ack, w), NULL);
+	}
+}
+
+void queue_note_running(struct node *n, uint64_t queue, uint64_t age_ms)
+{
+	Wire__QueueAck w = WIRE__QUEUE_ACK__INIT;
+
+	w.queue = queue;
+	w.running_ms = age_ms;
+	submit_note(n, &w);
+}
+
+void core_queue_note_return(
+	struct core *c, uint64_t queue, uint64_t public_id, struct core_bytes reason)
+{
+	Wire__QueueAck w = WIRE__QUEUE_ACK__INIT;
+
+	if (reason.len > 0) {
+		w.queue = queue;
+		w.returned_job = public_id;
+		w.return_reason = wire_name(reason.data, reason_len(reason));
+		submit_note(node_of_core(c), &w);
+	}
 }

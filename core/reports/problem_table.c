@@ -440,17 +440,20 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"CoordfsQueueStuck", "5m", "nobody finishes its messages",
 		"start a worker. If workers hang, end them, or give the queue a timeout that is "
 		"longer than any job, as with `coordctl queue set --timeout 1h NAME`",
-		.cause = "a message has waited for `--worry-after` (2 minutes), and the queue has "
-			 "no reader, or it has no `timeout` and every worker has been on one job "
-			 "for ten times that long. A queue that waits for its `rate` is not stuck"},
+		.cause =
+			"jobs have waited for `--worry-after` (2 minutes), while none was done and "
+			"none has been running all that time. Only a pause or a slow `rate` "
+			"excuses that. Or the queue has no `timeout`, and every worker has been "
+			"on one job for ten times that long",
+		.see = "reference/monitoring.md#whether-jobs-get-done"},
 	[PROBLEM_QUEUE_FAILING] = {"queue_failing", "queue", "queue", PROBLEM_WARNING, SEEN_BY_ALL,
 		"CoordfsQueueFailing", "1m", "its jobs fail, and none succeeds",
 		"repair the workers, or what they need. To save the attempts of the jobs "
 		"meanwhile, run `coordctl queue pause NAME`",
-		.cause = "a queue that is not paused has had failures and no success for "
-			 "`--worry-after`. One bad job counts only if others wait behind it. "
-			 "While a job is in flight, the failures must have gone on for that long. "
-			 "`coordctl status` shows the last reason",
+		.cause =
+			"no job was done for `--worry-after`, and jobs have failed or were put "
+			"off in that time. A run that was lost with its coordd is no failure here. "
+			"`coordctl status` shows the last reason",
 		.see = "guide/jobs.md#jobs-that-keep-failing"},
 	[PROBLEM_QUEUE_PAUSED] = {"queue_paused", "queue", "queue", PROBLEM_WARNING, SEEN_BY_ALL,
 		"CoordfsQueuePaused", "1h", "is paused, and messages wait",

@@ -35,6 +35,7 @@
 #define GONE_WORRIES UINT64_C(30)
 /* Without a timeout, a job counts as hung after so many times --worry-after. Arbitrary. */
 #define HUNG_WORRIES UINT64_C(10)
+#define NOTES 4u /* of a long run, in each --worry-after; arbitrary */
 
 struct problems {
 	const struct node *node;
@@ -496,52 +497,129 @@ static void find_long_job(const struct problems *p, const struct queue *q,
 	}
 }
 
-/* Have jobs failed for long, and none succeeded? One bad job is not enough, unless others wait. */
-static bool may_be_failing(const struct node *n, const struct queue *q)
+static uint64_t waited_ms(const struct node *n, const struct queue *q)
+{
+	const uint64_t since_ms = q->failing.waiting_unix_ms != 0 ? q->failing.waiting_unix_ms
+								  : queue_oldest_unix_ms(n, q);
+
+	return since_ms != 0 ? n->unix_ms - MIN(since_ms, n->unix_ms) : 0;
+}
+
+static bool has_jobs_to_do(const struct queue *q)
+{
+	return queue_undone(q) > 0 && !q->attr.paused && !queue_is_dead_letters(q) && q->of == NULL;
+}
+
+/* Have jobs waited for long, and none was done? A job that has come back from a delay looks new. */
+static bool may_be_stalled(const struct node *n, const struct queue *q)
+{
+	return has_jobs_to_do(q) && waited_ms(n, q) >= n->o.worry_ms &&
+	       (failing_has_setbacks(&q->failing) || is_old(n, q)) && !queue_waits_for_rate(n, q);
+}
+
+/* Have failures gone on for long, without a success? Each of the runs may be long. */
+static bool keeps_failing(const struct node *n, const struct queue *q)
 {
 	const struct failing *f = &q->failing;
 
-	if (f->count < 2 || !is_long_ago(n, f->first_unix_ms) || q->attr.paused ||
-		queue_is_dead_letters(q)) {
+	return f->count > 1 && f->last_unix_ms >= f->first_unix_ms + n->o.worry_ms &&
+	       has_jobs_to_do(q);
+}
+
+/* What the owner of a queue has said. */
+struct activity {
+	struct core_queue_counts counts;
+	struct core_queue_worker slowest;
+	uint64_t age_ms; /* of this knowledge */
+};
+
+static bool is_unread(const struct activity *a)
+{
+	return a->counts.in_flight == 0 && a->counts.consumers == 0 && !a->counts.expected;
+}
+
+/* The rule for the result: jobs have waited for --worry-after, and none was done or has been
+ * running all that time. A run that began within that time may still become such a one. */
+static bool is_stalled(const struct node *n, const struct queue *q, const struct activity *a)
+{
+	const uint64_t worry_ms = n->o.worry_ms, run_ms = a->slowest.age_ms;
+
+	if (!may_be_stalled(n, q) || waited_ms(n, q) < worry_ms + a->age_ms) {
 		return false;
 	}
-	return queue_to_retry(q) > 1 || (q->messages.depth > q->n_with_reason && is_old(n, q) &&
-						!is_long_ago(n, f->last_unix_ms));
+	if (q->failing.waiting_unix_ms == 0) { /* this client does not hear of successes */
+		return is_unread(a);
+	}
+	return a->counts.in_flight == 0 ||
+	       (run_ms < worry_ms && waited_ms(n, q) > worry_ms + a->age_ms + run_ms);
 }
 
-/* A message that is old because a worker is busy with it has not waited for a bad job. */
-static bool others_have_waited(const struct node *n, const struct queue *q)
+static void add_failing(const struct problems *p, const struct queue *q)
 {
-	struct core_queue_worker slowest;
-	struct core_queue_counts counts;
-
-	return queue_known_counts(n, q->serial, &counts, &slowest) &&
-	       counts.in_flight < q->messages.depth &&
-	       (counts.in_flight == 0 || slowest.age_ms < n->o.worry_ms);
-}
-
-/* After a reboot, the jobs that it has ended run again, and may take long. So while a job is in
- * flight, the failures themselves must have gone on for long. */
-static void find_failing(const struct problems *p, const struct queue *q)
-{
-	const struct node *n = p->node;
 	const struct failing *f = &q->failing;
 	const uint64_t to_retry = queue_to_retry(q);
 	struct problem found = of_queue(PROBLEM_QUEUE_FAILING, q);
-	struct core_queue_worker slowest;
-	struct core_queue_counts counts;
 
-	if (to_retry <= 1 && !others_have_waited(n, q)) {
-		return;
-	}
-	if (f->last_unix_ms < f->first_unix_ms + n->o.worry_ms &&
-		(!queue_known_counts(n, q->serial, &counts, &slowest) || counts.in_flight > 0)) {
-		return;
-	}
 	found.job = f->last_id;
-	add(p, found, "%" PRIu64 " failures and no success in %s; %" PRIu64 " %s for a retry",
-		f->count, span_since(n, f->first_unix_ms).text, to_retry,
-		to_retry == 1 ? "job waits" : "jobs wait");
+	if (f->count == 0) {
+		found.advice =
+			"repair what the jobs wait for. If they are meant to wait, run `coordctl "
+			"queue pause NAME`";
+		add(p, found, "its workers put jobs off, and none was done in %s",
+			span_of(waited_ms(p->node, q)).text);
+		return;
+	}
+	add(p, found, "%" PRIu64 " %s and no success in %s; %" PRIu64 " %s for a retry", f->count,
+		f->count == 1 ? "failure" : "failures",
+		span_since(p->node, MIN(f->first_unix_ms, p->node->unix_ms - waited_ms(p->node, q)))
+			.text,
+		to_retry, to_retry == 1 ? "job waits" : "jobs wait");
+}
+
+/* The queue is stalled, and its first message is old. Recent setbacks and retry delays are left to
+ * queue_failing. */
+static void find_stuck(const struct problems *p, const struct queue *q, const struct activity *a)
+{
+	const struct node *n = p->node;
+	const struct failing *f = &q->failing;
+	const uint64_t depth = q->messages.depth;
+	const char *messages = depth == 1 ? "message" : "messages";
+	const struct span oldest = span_since(n, queue_oldest_unix_ms(n, q));
+	struct problem found = of_queue(PROBLEM_QUEUE_STUCK, q);
+
+	found.job = f->last_id;
+	if (is_unread(a)) {
+		add(p, found, "nobody reads it: %" PRIu64 " %s, waiting for up to %s", depth,
+			messages, oldest.text);
+	} else if (depth > q->n_retrying &&
+		   is_long_ago(n, MAX(f->last_unix_ms, f->put_off_unix_ms))) {
+		found.advice = "see why in the logs of its workers, which `coordctl queue workers "
+			       "NAME` lists. If they are busy with other queues, start more";
+		add(p, found, "its workers finish no job: %" PRIu64 " %s, waiting for up to %s",
+			depth, messages, oldest.text);
+	}
+}
+
+/* The causes only choose the name of the problem and its advice. */
+static void find_undone_jobs(const struct problems *p, const struct queue *q)
+{
+	const struct node *n = p->node;
+	struct activity a = {.age_ms = queue_counts_age_ms(n, q->serial)};
+	const bool is_known = queue_known_counts(n, q->serial, &a.counts, &a.slowest);
+	const bool stalled = is_known && is_stalled(n, q, &a);
+	const bool runs = is_known && a.counts.in_flight > 0;
+	/* One bad job beside a long one says nothing about the queue. */
+	const bool has_long_job = runs && a.slowest.age_ms + a.age_ms >= n->o.worry_ms;
+
+	if ((stalled && failing_has_setbacks(&q->failing)) ||
+		(keeps_failing(n, q) && (queue_to_retry(q) > 1 || (runs && !has_long_job)))) {
+		add_failing(p, q);
+	}
+	if (stalled && is_old(n, q)) {
+		find_stuck(p, q, &a);
+	} else if (runs && is_old(n, q)) {
+		find_long_job(p, q, &a.counts, &a.slowest);
+	}
 }
 
 static void add_lost(const struct problems *p, const struct queue *q, const struct damage *lost)
@@ -571,8 +649,6 @@ static void find_queue(const struct problems *p, const struct queue *q)
 	const struct node *n = p->node;
 	const uint64_t depth = q->messages.depth;
 	const char *messages = depth == 1 ? "message" : "messages";
-	struct core_queue_worker slowest;
-	struct core_queue_counts counts;
 	struct damage lost;
 
 	if (damage_first_lost(q, &lost)) {
@@ -591,27 +667,16 @@ static void find_queue(const struct problems *p, const struct queue *q)
 			" KiB",
 			q->finished.bytes >> 10);
 	}
-	if (may_be_failing(n, q)) {
-		find_failing(p, q);
-	}
-	if (depth == 0 || !is_old(n, q)) {
-		return;
-	}
-	if (q->attr.paused) {
+	if (q->attr.paused && is_old(n, q)) {
 		add(p, of_queue(PROBLEM_QUEUE_PAUSED, q), "paused for %s, with %" PRIu64 " %s",
 			span_since(n, q->paused_unix_ms).text, depth, messages);
 	}
-	if (!queue_known_counts(n, q->serial, &counts, &slowest)) {
-		return;
-	}
-	if (counts.in_flight > 0) {
-		find_long_job(p, q, &counts, &slowest);
-	} else if (counts.consumers == 0 && !counts.expected && !q->attr.paused &&
-		   !queue_waits_for_rate(n, q)) {
-		add(p, of_queue(PROBLEM_QUEUE_STUCK, q),
-			"nobody reads it: %" PRIu64 " %s, waiting for up to %s", depth, messages,
-			span_since(n, queue_oldest_unix_ms(n, q)).text);
-	}
+	find_undone_jobs(p, q);
+}
+
+static bool is_suspect(const struct node *n, const struct queue *q)
+{
+	return is_old(n, q) || may_be_stalled(n, q) || keeps_failing(n, q);
 }
 
 /* turns_filter_fn */
@@ -620,11 +685,8 @@ static bool may_have_problem(const void *n, const void *queue)
 	const struct queue *q = queue;
 	struct damage lost;
 
-	if (queue_lacks_results(n, q) || may_be_failing(n, q)) {
-		return true;
-	}
-	return q->messages.depth > 0 &&
-	       (is_old(n, q) || queue_is_dead_letters(q) || damage_first_lost(q, &lost));
+	return queue_lacks_results(n, q) || is_suspect(n, q) ||
+	       (q->messages.depth > 0 && (queue_is_dead_letters(q) || damage_first_lost(q, &lost)));
 }
 
 static void find_queues(const struct problems *p)
@@ -646,8 +708,7 @@ static bool needs_question(const void *arg, const void *queue)
 	const struct queue *q = queue;
 	struct access lacks;
 
-	return (is_old(n, q) || may_be_failing(n, q)) &&
-	       queue_owner(n, q->serial) != n->o.raft.id &&
+	return is_suspect(n, q) && queue_owner(n, q->serial) != n->o.raft.id &&
 	       (access_queue(n->rights, VERB_READ, q, &lacks) ||
 		       access_queue(n->rights, VERB_PUSH, q, &lacks));
 }
@@ -656,6 +717,40 @@ static void find_questions(const struct node *n, struct turns *queues)
 {
 	turns_add_queues(queues, n->state, EXAMINED_MAX, needs_question, n);
 	turns_choose(queues, ASKED_MAX);
+}
+
+/* For how long has the oldest job of a queue that this node owns been running? 0: none is. */
+static uint64_t running_ms(const struct node *n, const struct queue *q)
+{
+	struct core_queue_worker slowest;
+	struct core_queue_counts counts;
+
+	return queue_known_counts(n, q->serial, &counts, &slowest) && counts.in_flight > 0
+		       ? slowest.age_ms
+		       : 0;
+}
+
+/* turns_filter_fn */
+static bool needs_note(const void *arg, const void *queue)
+{
+	const struct node *n = arg;
+	const struct queue *q = queue;
+
+	return is_old(n, q) && n->unix_ms >= q->failing.running_unix_ms + n->o.worry_ms / NOTES &&
+	       queue_owner(n, q->serial) == n->o.raft.id && running_ms(n, q) >= n->o.worry_ms;
+}
+
+/* A long run may end without a trace in the log, and together with its owner, as at a reboot. The
+ * next run must not look late then, so the owner notes long runs while they last. */
+static void note_long_runs(struct node *n)
+{
+	CLEANUP(turns_fini) struct turns queues = {0};
+
+	turns_add_queues(&queues, n->state, EXAMINED_MAX, needs_note, n);
+	turns_choose(&queues, ASKED_MAX);
+	for (size_t i = 0; i < queues.n; i++) {
+		queue_note_running(n, queues.at[i].order, running_ms(n, queues.at[i].object));
+	}
 }
 
 void problems_tick(struct node *n)
@@ -671,6 +766,9 @@ void problems_tick(struct node *n)
 		(void)core_queue_count(core_of_node(n), queues.at[i].order, NULL, NULL);
 	}
 	n->problems.cut = queues.cut;
+	if (!n->o.client && node_lives(n)) {
+		note_long_runs(n);
+	}
 }
 
 void problems_note_reader(struct node *n)

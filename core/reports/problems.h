@@ -21,7 +21,7 @@ struct problem {
 	const char *text;
 	const char *advice;               /* NULL: that of the table */
 	const struct core_worker *worker; /* that hangs; NULL: none */
-	/* The public id of the job that has failed last; 0: none. Its reason is not for all
+	/* The public id of the job that has come back last; 0: none. Its reason is not for all
 	 * readers. */
 	uint64_t job;
 };
@@ -32,8 +32,8 @@ void problems_find(const struct node *n, bool with_keys, struct turns *ret_found
 void problems_fini(struct turns *found);
 /* As core_obstacle(). */
 enum core_problem problems_obstacle(const struct node *n);
-/* Ask other nodes whether anybody reads the queues that look stuck. There may be thousands of
- * clients, so these ask only for a while after problems_note_reader(). */
+/* Note long runs, and ask other nodes what goes on in the queues that look stuck. There may be
+ * thousands of clients, so these ask only for a while after problems_note_reader(). */
 void problems_tick(struct node *n);
 void problems_note_reader(struct node *n);
 /* Has this client just begun to ask, and lacks answers? */

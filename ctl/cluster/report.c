@@ -192,11 +192,13 @@ static void print_last_failure(const cJSON *problem)
 {
 	CLEANUP(freep) char *job = table_name(ctl_text(problem, "job"));
 	CLEANUP(freep) char *reason = table_text(ctl_text(problem, "reason"), true);
+	const bool fails = strcmp(ctl_text(problem, "problem"), "queue_failing") == 0;
+	const char *what = fails ? "has failed" : "was given back";
 
 	if (cJSON_HasObjectItem(problem, "reason")) {
-		(void)printf("  Job %s has failed last: %s\n", job, reason);
+		(void)printf("  Job %s %s last: %s\n", job, what, reason);
 	} else {
-		(void)printf("  Job %s has failed last.\n", job);
+		(void)printf("  Job %s %s last.\n", job, what);
 	}
 }
 

@@ -102,7 +102,7 @@ static cJSON *failure_of(const struct worker *w, const struct run_end *end)
 		(void)snprintf(what, sizeof what, "timeout%s",
 			end->outcome == RUN_MAX_TIME ? " (--max-time)" : "");
 	} else if (end->outcome == RUN_LOST) {
-		(void)snprintf(what, sizeof what, "lost touch with the cluster");
+		(void)snprintf(what, sizeof what, CORE_REASON_LOST_TOUCH);
 	} else {
 		(void)snprintf(what, sizeof what, "exit status %d", end->status);
 	}
@@ -144,6 +144,15 @@ static bool fail(struct worker *w, struct client *c, const struct run_end *end)
 		"sooner\n",
 		w->message.queue, w->message.id);
 	return false;
+}
+
+/* Give the message back uncounted, and say why. Returns whether the node has confirmed it. */
+static bool give_back(const struct worker *w, struct client *c, const struct run_end *end)
+{
+	cJSON *body = failure_of(w, end);
+
+	(void)cJSON_AddFalseToObject(body, "failed");
+	return message_tell(c, "/queue/nack", body);
 }
 
 /* Without any delay, the message would stay at the head of its queue, and block the others. */
@@ -220,7 +229,11 @@ static bool settle(void *arg, struct client *c, const struct run_end *end)
 	struct worker *w = arg;
 	const enum verdict verdict = judge(w, end);
 
-	if (verdict >= VERDICT_RETURNED || (verdict == VERDICT_LOST && token_expires(w, c))) {
+	if (verdict == VERDICT_BAD_WORKER) {
+		w->told = give_back(w, c, end);
+		return true;
+	}
+	if (verdict == VERDICT_RETURNED || (verdict == VERDICT_LOST && token_expires(w, c))) {
 		w->told = message_return(c, &w->message);
 		return true;
 	}

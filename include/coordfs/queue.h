@@ -137,6 +137,15 @@ void core_queues_expect_worker(struct core *c, const struct core_wanted *wanted,
  * every CORE_EXPECT_WORKER_MS. */
 void core_queue_note_pause(
 	struct core *c, uint64_t queue, const struct core_worker *worker, uint64_t pause_ms);
+/* A worker gives the job back without a failure, and says why. The status can show the last such
+ * reason of a queue. Does nothing if the reason is empty. */
+void core_queue_note_return(
+	struct core *c, uint64_t queue, uint64_t public_id, struct core_bytes reason);
+
+/* The reason of a run that was lost with its coordd begins with the first of these, or ends with
+ * the second. */
+#define CORE_REASON_LOST_TOUCH "lost touch with the cluster"
+#define CORE_REASON_VANISHED "has vanished: its machine has lost its session"
 
 /* Ask the owner, on whichever node. ST_TIMEOUT after a second. */
 struct core_count *core_queue_count(struct core *c, uint64_t queue, core_count_fn *done, void *arg);

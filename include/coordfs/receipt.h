@@ -35,7 +35,7 @@ struct core_receipt {
 	uint64_t delay_ms;
 	bool avoid;               /* core_pop_avoid_machine() */
 	bool to_end;              /* core_pop_send_to_end() */
-	struct core_bytes reason; /* empty: the worker has given none */
+	struct core_bytes reason; /* also of a return; empty: the worker has given none */
 	struct core_bytes output;
 	/* Of a renewal. */
 	uint64_t ttl_ms;           /* 0: as before */

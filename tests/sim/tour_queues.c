@@ -248,6 +248,7 @@ static void await_pause(struct tour *t)
 	core_queue_expect_worker(t->core, t->queue, worker.machine);
 	core_queues_expect_worker(t->core, &(struct core_wanted){{t->queue}, 1}, worker.machine);
 	core_queue_note_pause(t->core, t->queue, &worker, TIMEOUT_MS);
+	core_queue_note_return(t->core, t->queue, 1, (struct core_bytes){"no tool", 7});
 	core_queue_count_forget(
 		t->core, core_queue_count(t->core, t->queue, is_forgotten, t->node->sim));
 	(void)core_queue_count(t->core, t->queue, pause_found, t);

@@ -116,6 +116,7 @@ unit_tests = [
   ['node/queue_full', 'core', [], node_world],
   ['node/queue_jobs', 'core', [], node_world],
   ['node/queue_failing', 'core', [], node_world],
+  ['node/jobs_done', 'core', [], node_world],
   ['node/queue_retries', 'core', [], node_world],
   ['node/queue_lost', 'core', [], node_world],
   ['node/queue_node', 'core', [], node_world],

@@ -43,6 +43,13 @@ uint64_t queue_to_retry(const struct queue *q)
 	return q->n_with_reason + (q->delayed != NULL ? q->delayed->n_with_reason : 0);
 }
 
+uint64_t queue_undone(const struct queue *q)
+{
+	const bool with_delayed = q->delayed != NULL && failing_has_setbacks(&q->failing);
+
+	return q->messages.depth + (with_delayed ? q->delayed->n_retrying : 0);
+}
+
 /* The jitter spreads messages that have failed together. It is a hash, so all nodes agree on it. */
 static uint64_t backoff_ms(const struct core_queue_attr *attr, const struct queue_event *failure)
 {
@@ -95,6 +102,7 @@ void delay_put_off(
 		m.deliveries != delay.attempt) {
 		return;
 	}
+	q->failing.put_off_unix_ms = s->unix_ms;
 	delayed = queue_beside(s, q, CORE_QUEUE_DELAYED);
 	delay.id = queue_transfer(s, q, delayed, &m);
 	retry_set(delayed, &delay);

@@ -260,6 +260,7 @@ static void set_settings(struct state *s, struct queue *q, const Wire__QueueSetA
 	QUEUE_SETTINGS(TAKE_SETTING)
 	if (q->attr.paused != was_paused) {
 		q->paused_unix_ms = q->attr.paused ? s->unix_ms : 0;
+		q->failing.waiting_unix_ms = s->unix_ms;
 	}
 	finished_plan(s, q);
 }
@@ -385,8 +386,8 @@ static enum status push_refusal(
 static void append(struct state *s, struct queue *q, const struct message *m)
 {
 	queue_touch(s, q);
-	if (q->messages.depth == 0 && queue_to_retry(q) == 0) {
-		q->failing.count = 0; /* the jobs that have failed are dead or removed */
+	if (queue_undone(q) == 0) {
+		failing_note_first_job(&q->failing, s->unix_ms);
 	}
 	q->changed_unix_ms = s->unix_ms;
 	message_append(s, q, m);
@@ -547,6 +548,24 @@ static void finish(
 	queue_tell(s, &e);
 }
 
+static void take_notes(const struct state *s, struct queue *q, const Wire__QueueAck *cmd)
+{
+	const ProtobufCBinaryData *reason = &cmd->return_reason;
+
+	if (cmd->running_ms != 0 && s->command->limited_by == 0) {
+		failing_note_run(&q->failing, cmd->running_ms, s->unix_ms);
+		tell_of(s, q, QUEUE_NOTED);
+	}
+	if (reason->len > 0) {
+		free(q->return_reason);
+		q->return_reason =
+			strndup((const char *)reason->data, MIN(reason->len, CORE_REASON_MAX));
+		NEED_MEMORY(q->return_reason != NULL);
+		q->failing.last_id = cmd->returned_job;
+		tell_of(s, q, QUEUE_NOTED);
+	}
+}
+
 static enum status ack(struct state *s, const Wire__QueueAck *cmd)
 {
 	struct queue *q = queue_of_serial(s, cmd->queue);
@@ -570,6 +589,7 @@ static enum status ack(struct state *s, const Wire__QueueAck *cmd)
 	delays_end(s, q, cmd);
 	free_keys(s, q, cmd);
 	last_run_apply(s, q, cmd);
+	take_notes(s, q, cmd);
 	if (cmd->expire && s->command->limited_by == 0) {
 		finished_expire(s, q);
 	}
@@ -581,6 +601,7 @@ static enum status ack(struct state *s, const Wire__QueueAck *cmd)
 		s->command->limited_by == 0) {
 		queue_touch(s, q);
 		q->gives_until_ms = cmd->gives_until_ms;
+		tell_of(s, q, QUEUE_NOTED);
 	}
 	return ST_OK;
 }
@@ -640,6 +661,29 @@ static void set_reason(struct state *s, struct queue *q, const Wire__QueueFail *
 	}
 }
 
+/* Was the run lost with its coordd? Only the reason says so in the commands of all releases. */
+static bool is_loss(const Wire__QueueFail *cmd, size_t i)
+{
+	const size_t head = strlen(CORE_REASON_LOST_TOUCH), tail = strlen(CORE_REASON_VANISHED);
+	const ProtobufCBinaryData r = i < cmd->n_reasons ? cmd->reasons[i] : wire_name(NULL, 0);
+
+	return (r.len >= head && memcmp(r.data, CORE_REASON_LOST_TOUCH, head) == 0) ||
+	       (r.len >= tail && memcmp(r.data + r.len - tail, CORE_REASON_VANISHED, tail) == 0);
+}
+
+static void note_failure(
+	const struct state *s, struct queue *q, const struct queue_event *e, bool is_lost)
+{
+	q->n_failed++;
+	free(TAKE(q->return_reason));
+	if (is_lost) {
+		failing_note_loss(&q->failing, queue_to_retry(q), e->attempt, s->unix_ms);
+	} else {
+		failing_note_failure(
+			&q->failing, queue_to_retry(q), e->public_id, e->attempt, s->unix_ms);
+	}
+}
+
 static enum status fail(struct state *s, const Wire__QueueFail *cmd)
 {
 	struct queue *q = queue_of_serial(s, cmd->queue);
@@ -673,9 +717,7 @@ static enum status fail(struct state *s, const Wire__QueueFail *cmd)
 		if (!message_count_failure(s, q, e.id, e.attempt)) {
 			continue;
 		}
-		q->n_failed++;
-		failing_note_failure(
-			&q->failing, queue_to_retry(q), e.public_id, e.attempt, s->unix_ms);
+		note_failure(s, q, &e, is_loss(cmd, i));
 		set_reason(s, q, cmd, i);
 		if (cmd->avoid && cmd->machine != 0 && s->command->format >= WIRE_FORMAT_MACHINES) {
 			label_add_failed_on(s, q, e.id, cmd->machine);

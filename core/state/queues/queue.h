@@ -209,6 +209,9 @@ struct queue {
 		n_done; /* messages acknowledged since this process has the queue: not replicated */
 	uint64_t n_failed; /* deliveries; likewise */
 	struct failing failing;
+	/* Owned: why the job `failing.last_id` was given back uncounted, or NULL. Not replicated.
+	 */
+	char *return_reason;
 	/* In a thin state, `messages` has only its counts, and these say the rest. */
 	uint64_t thin_last_id;
 	uint64_t thin_oldest_unix_ms;
@@ -235,6 +238,9 @@ bool queue_name_is_delayed(const void *name, size_t len);
 uint64_t queue_load(const struct queue *q);
 /* The messages that have failed and will be delivered again: delayed ones too. */
 uint64_t queue_to_retry(const struct queue *q);
+/* The jobs that are due and not done. Those that a worker has delayed count only while no job has
+ * succeeded since the last such setback. */
+uint64_t queue_undone(const struct queue *q);
 
 struct state;
 
@@ -297,6 +303,7 @@ enum queue_event_kind {
 	QUEUE_LEFT,    /* id: a message that was removed by a user, or has moved without failing */
 	QUEUE_DUE,     /* id: a message that has kept its place, and whose delay or lease is over */
 	QUEUE_LEASED,  /* id: a message that is in flight under a lease now */
+	QUEUE_NOTED,   /* only what the status needs has changed: `failing`, `gives_until_ms` */
 };
 
 struct queue_event {

@@ -22,7 +22,9 @@ static void read_summary(struct queue *q, const Wire__QueueSummary *w)
 	q->n_keys = w->keys;
 	q->n_retried = w->retried;
 	q->n_with_reason = w->with_reason;
-	q->failing = (struct failing){.count = w->failures,
+	q->failing = (struct failing){.waiting_unix_ms = w->waiting_unix_ms,
+		.put_off_unix_ms = w->put_off_unix_ms,
+		.count = w->failures,
 		.first_unix_ms = w->first_failure_unix_ms,
 		.last_unix_ms = w->last_failure_unix_ms,
 		.last_id = w->last_failed_id,

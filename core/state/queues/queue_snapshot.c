@@ -28,8 +28,10 @@ static void summarize(const struct state *s, const struct queue *q, Wire__QueueS
 		w->failures = q->failing.count;
 		w->first_failure_unix_ms = q->failing.first_unix_ms;
 		w->last_failure_unix_ms = q->failing.last_unix_ms;
-		w->last_failed_id = q->failing.last_id;
 	}
+	w->last_failed_id = q->failing.last_id;
+	w->waiting_unix_ms = q->failing.waiting_unix_ms;
+	w->put_off_unix_ms = q->failing.put_off_unix_ms;
 	if (s->hooks.oldest_unix_ms != NULL) {
 		w->oldest_unix_ms = s->hooks.oldest_unix_ms(s->hooks.ctx, q);
 	}

@@ -317,7 +317,7 @@ a_hung_worker_is_named() {
 		wait_until 20 status_has $node '^! queue hung: nothing completes: 2 messages wait' "worker is sleep, pid [0-9]*, on $(hostname)"
 		wait_until 20 status_has $node '^! queue stuck: nothing completes: 1 message waits' "worker is bash, pid $reader, on "
 		wait_until 20 status_has $node '^- job last: a worker on .* has had message' "worker is sleep, pid [0-9]*, on $(hostname)"
-		jq -e 'all(.problems[]; .name != "behind")' "$(mnt $node)/status/problems"
+		wait_until 20 status_has $node '^! queue behind: its workers finish no job' 'busy with other queues'
 	done
 	answers 200 '.workers | length == 1 and .[0].command == "bash" and .[0].age >= 1' \
 		post 1 /queue/workers '{"queue_name":"stuck"}'

@@ -186,6 +186,23 @@ a_queue_whose_jobs_all_fail() {
 	ctl queue delete deployed
 }
 
+# The service starts the worker again and again. No job fails, and none is done.
+# Checks J46.
+a_worker_whose_program_is_missing() {
+	seq 3 >"$(queue 2 images)"
+	while [ ! -e "$work/resize" ] && [ -d "$work" ]; do
+		ctl_on 2 queue run -n images -- "$work/resize" 2>/dev/null || sleep 0.5
+	done &
+	appears 1 queue_stuck 'queue images: its workers finish no job: 3 messages'
+	wait_until 20 eval "status_on 1 | grep -E '^  Job [0-9]+ was given back last: exit status 127 on .*resize'"
+	follow_advice 1 queue_stuck 'queue workers'
+	ln -s /bin/true "$work/resize"
+	wait $!
+	ctl queue run -n images -- "$work/resize"
+	goes 1 queue_stuck
+	ctl queue delete images
+}
+
 a_lock_that_was_left_behind() {
 	mkdir "$(lock 2 left)"
 	ctl_on 3 lock run left true &
@@ -431,6 +448,7 @@ run_cases \
 	finished_jobs_that_would_fill_the_store \
 	queues_and_locks_that_wait \
 	a_queue_whose_jobs_all_fail \
+	a_worker_whose_program_is_missing \
 	a_lock_that_was_left_behind \
 	a_lock_on_a_value_whose_holder_hangs \
 	advice_can_be_pasted \

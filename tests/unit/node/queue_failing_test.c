@@ -289,19 +289,17 @@ static void failures_without_a_success_are_a_problem(void **state)
 }
 
 /* Checks J36. */
-static void one_bad_job_is_a_problem_only_if_others_wait(void **state)
+static void one_bad_job_is_a_problem_while_no_other_succeeds(void **state)
 {
 	struct world *w = *state;
 
-	set_attr(w, &(struct core_queue_attr){0}, CORE_QUEUE_SET_MAX_DELIVERIES);
 	push(w, 1, "bad");
-	for (unsigned i = 0; i < 4; i++) {
-		fails(w, 0);
-		assert_int_equal(alarms_after(w, WORRY_MS / 2), 0);
-	}
-	push(w, 1, "waits");
-	fails(w, 0);
-	assert_int_equal(alarms_after(w, WORRY_MS / 2), CLIENT);
+	fails(w, HOUR_MS);
+	assert_int_equal(alarms_after(w, WORRY_MS / 2), 0);
+	assert_int_equal(alarms_after(w, 2 * WORRY_MS), CLIENT);
+	push(w, 1, "good");
+	succeeds(w, 1);
+	assert_int_equal(alarms_after(w, 2 * WORRY_MS), 0);
 }
 
 static void one_bad_job_beside_a_long_one_is_no_problem(void **state)
@@ -361,7 +359,7 @@ int main(void)
 		jobs_test(a_success_explains_only_a_few_failures),
 		jobs_test(a_pausing_worker_is_listed_once_until_it_is_silent),
 		problem_test(failures_without_a_success_are_a_problem),
-		problem_test(one_bad_job_is_a_problem_only_if_others_wait),
+		problem_test(one_bad_job_is_a_problem_while_no_other_succeeds),
 		problem_test(one_bad_job_beside_a_long_one_is_no_problem),
 		problem_test(long_retries_are_no_problem),
 		problem_test(the_failures_of_dead_jobs_are_forgotten),

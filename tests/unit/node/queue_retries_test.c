@@ -393,6 +393,32 @@ static void a_retry_avoids_the_machine_and_not_the_node_that_served_it(void **st
 	assert_has(w, 2, &other, "job", 2);
 }
 
+/* Checks J48. */
+static void a_client_stays_the_same_machine_across_a_restart(void **state)
+{
+	struct world *w = *state;
+	const uint64_t before = 4, after = 5, good = 6;
+	struct one busy, broken;
+
+	w->options.host = "good";
+	start_client(w, good, 1);
+	w->options.host = "broken";
+	start_client(w, before, 1);
+	pass(w, 1000);
+	is_busy(w, good, &busy);
+	push(w, 1, "job");
+	fails(w, before);
+	crash(w, before);
+	start_client(w, after, 1);
+	pass(w, 1000);
+	waits(w, after, &broken);
+	pass(w, 2 * GONE_MS);
+	assert_none(&broken);
+	ack(w, good, &busy);
+	take(w, good, &busy);
+	assert_has(w, good, &busy, "job", 2);
+}
+
 static void on_batch(void *arg)
 {
 	on_popped(arg, ST_OK);
@@ -676,6 +702,7 @@ int main(void)
 		retries_test(a_last_run_outlasts_all_processes),
 		retries_test(a_late_return_does_not_undo_the_next_run),
 		retries_test(a_retry_avoids_the_machine_and_not_the_node_that_served_it),
+		retries_test(a_client_stays_the_same_machine_across_a_restart),
 		retries_test(a_batch_is_at_the_machine_of_its_worker),
 		cmocka_unit_test(a_job_that_no_worker_has_seen_outlives_its_server),
 		retries_test(a_last_run_that_has_just_begun_dies_with_its_server),

@@ -607,6 +607,7 @@ static void a_queue_is_read_while_its_worker_is_busy_elsewhere(void **state)
 	pass(w, 30000);
 	for (uint64_t id = 1; id <= 3; id++) {
 		assert_false(reports(w, id, "nobody reads it"));
+		assert_true(reports(w, id, "its workers finish no job"));
 	}
 	pass(w, 100000);
 	for (uint64_t id = 1; id <= 3; id++) {

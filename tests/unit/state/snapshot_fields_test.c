@@ -96,7 +96,8 @@ static const struct field_rule rules[] = {
 	{"QueueSummary.done QueueSummary.failed QueueSummary.retried QueueSummary.oldest_unix_ms",
 		.is_left_out = true},
 	{"QueueSummary.failures QueueSummary.first_failure_unix_ms QueueSummary.unexplained "
-	 "QueueSummary.last_failure_unix_ms QueueSummary.last_failed_id",
+	 "QueueSummary.last_failure_unix_ms QueueSummary.last_failed_id "
+	 "QueueSummary.waiting_unix_ms QueueSummary.put_off_unix_ms",
 		.is_left_out = true},
 	/* These need far more claims and removals than a history has. */
 	{"SnapLock.more SnapRemovals.known_from", .is_left_out = true},
