@@ -40,6 +40,7 @@ core_sources = files(
   'cache/inherited_values.c',
   'cache/keys.c',
   'cache/line.c',
+  'cache/listing.c',
   'cache/loan.c',
   'cache/losses.c',
   'cache/makers.c',

@@ -3,6 +3,7 @@
  *
  *   caches.c  connects the parts: events of the log, frames, turns
  *   value.c   reads and changes of front-ends, at once from memory
+ *   listing.c the names of a directory, from memory
  *   op.c, op_names.c, op_watches.c   operations that wait: for a line or a sync, for a change of
  *             names, and as a watch
  *   recent.c  the names that have changed lately, for watchers of directories

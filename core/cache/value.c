@@ -190,44 +190,6 @@ bool core_cache_is_current(struct core *c, uint64_t dir, struct core_name name)
 	return false;
 }
 
-/* As core_ephemeral_is_empty(), for a value of another node. */
-static bool is_unfilled(const struct node *n, const struct value *v)
-{
-	return v->rare->maker.session != 0 && core_data_size(v->data) == 0 &&
-	       !mark_is_own(n, &v->rare->maker);
-}
-
-bool core_cache_next(
-	struct core *c, uint64_t dir, uint64_t *cursor, struct core_cache_entry *ret_entry)
-{
-	struct node *n = node_of_core(c);
-	const struct value *d = state_value(n->state, dir);
-	const struct value *name, *v;
-	const struct cache_image *im;
-
-	if (d == NULL) {
-		return false;
-	}
-	do {
-		name = state_value_after(n->state, d, *cursor);
-		if (name == NULL) {
-			return false;
-		}
-		*cursor = name->place;
-		v = name->rare->names != 0 ? state_value(n->state, name->rare->names) : name;
-		im = v->rare->hidden != 0 ? image_find(n, v->file) : NULL;
-	} while ((v->rare->hidden != 0 && v->rare->hidden == n->lease.session &&
-			 (im == NULL || !im->show)) ||
-		 is_unfilled(n, v));
-	*ret_entry = (struct core_cache_entry){.name = value_name(name),
-		.file = v->file,
-		.version = value_version(v),
-		.directory = v->directory,
-		.symlink = v->symlink,
-		.hidden = v->rare->hidden != 0};
-	return true;
-}
-
 /* --- changes -------------------------------------------------------------------------------- */
 
 static bool changes_bytes(const struct core_cache_change *change)

@@ -905,7 +905,6 @@ void values_drop_session(struct state *s, const struct session *of);
 
 struct value *value_find(const struct state *s, uint64_t file);
 struct value *value_child(const struct state *s, uint64_t dir, struct core_name name);
-tally_name_fn value_name_in_tally;
 /* Add a value without a name. Its number is the largest so far. */
 struct value *value_new(struct state *s, uint64_t file, bool directory);
 /* Give a value a name, which is free, and a place, which is the largest so far. */

@@ -13,7 +13,7 @@
 #include "fs/base/status_errno.h"
 #include "fs/base/timeout.h"
 
-#define SLOW_NS UINT64_C(10000000) /* arbitrary: a small part of an election timeout */
+#define LISTING_NS UINT64_C(10000000) /* arbitrary: a small part of an election timeout */
 
 struct catch_up {
 	struct fs *fs;
@@ -61,8 +61,8 @@ static void ask(struct catch_up *c)
 					    : core_queue_catch_up_if_connected(core, caught_up, c);
 }
 
-/* A listing copies its whole directory. After a slow one, the others of the same round catch up
- * again, which lets the node do other work in between. */
+/* When listings have copied names for a while, the others of the same round catch up again, which
+ * lets the node do other work in between. */
 static void caught_up(void *arg, enum status st, uint64_t result)
 {
 	struct catch_up *c = arg;
@@ -70,13 +70,15 @@ static void caught_up(void *arg, enum status st, uint64_t result)
 	const uint64_t began_ns = uv_hrtime();
 	const bool lists = st == ST_OK && c->call.snapshot != NULL;
 
-	if (lists && c->asked_ns < fs->slow_listing_ns) {
+	if (lists && c->asked_ns < fs->listing_paused_ns) {
 		ask(c);
 		return;
 	}
 	finish(c, st, result);
-	if (lists && uv_hrtime() - began_ns > SLOW_NS) {
-		fs->slow_listing_ns = uv_hrtime();
+	fs->listing_ns += lists ? uv_hrtime() - began_ns : 0;
+	if (fs->listing_ns > LISTING_NS) {
+		fs->listing_paused_ns = uv_hrtime();
+		fs->listing_ns = 0;
 	}
 }
 

@@ -72,12 +72,12 @@ void dir_snapshot_add(struct dir_snapshot *l, const char *name, uint64_t st_ino,
 
 bool dir_snapshot_begins(struct dir_snapshot *l, fuse_req_t req, const struct inode *dir, off_t off)
 {
-	if (off != 0 && l->n > 0) {
+	if (off != 0 && dir_snapshot_is_complete(l)) {
 		return false;
 	}
 	l->req = req;
 	l->tid = (uint32_t)fuse_req_ctx(req)->pid;
-	l->used = l->n = 0;
+	l->used = l->n = l->copied.len = 0;
 	dir_snapshot_add(l, ".", dir->st_ino, S_IFDIR);
 	return true;
 }
@@ -89,15 +89,6 @@ void dir_snapshot_reply(const struct dir_snapshot *l, fuse_req_t req, size_t siz
 	/* The kernel leaves out an entry that is cut off, and asks for it next. */
 	(void)fuse_reply_buf(
 		req, l->buf + start, MIN(size, l->used - start)); /* the caller may be gone */
-}
-
-void dir_snapshot_read(struct fs *fs, fuse_req_t req, struct inode *dir, struct dir_snapshot *l,
-	size_t size, off_t off)
-{
-	if (dir_snapshot_begins(l, req, dir, off)) {
-		dir->ops->list(fs, dir, l);
-	}
-	dir_snapshot_reply(l, req, size, off);
 }
 
 struct dir_snapshot *dir_snapshot_new(struct fs *fs, const struct inode *dir)

@@ -6,6 +6,7 @@
 
 #include <time.h>
 
+#include "include/coordfs/cache.h"
 #include "fs/base/inode.h"
 
 /* Anybody may create entries and remove his own, as in /tmp. */
@@ -66,8 +67,10 @@ void dir_listing_add(
 	struct dir_listing *l, const char *name, uint64_t st_ino, mode_t type, off_t next);
 void dir_listing_reply(struct dir_listing *l);
 
-/* The names of a directory as they were when an open description read the first of them: names that
- * change later neither hide others nor show them twice. */
+#define DIR_SLICE_NAMES 16384u /* copied in one turn: a few milliseconds */
+
+/* The names of a directory as they were before an open description got the first of them: names
+ * that change later neither hide others nor show them twice. */
 struct dir_snapshot {
 	uint64_t id;                      /* in fs->handles */
 	struct dir_snapshot *prev, *next; /* fs->snapshots */
@@ -80,6 +83,7 @@ struct dir_snapshot {
 	uint64_t
 		*starts; /* owned: where in `buf` each entry begins, by its offset for the kernel */
 	size_t n;
+	struct core_list_cursor copied; /* while further slices are to come; else zeros */
 };
 
 void dir_snapshot_add(struct dir_snapshot *l, const char *name, uint64_t st_ino, mode_t type);
@@ -89,9 +93,11 @@ bool dir_snapshot_begins(
 	struct dir_snapshot *l, fuse_req_t req, const struct inode *dir, off_t off);
 /* Answers a READDIR from a complete snapshot. */
 void dir_snapshot_reply(const struct dir_snapshot *l, fuse_req_t req, size_t size, off_t off);
-/* Both, with the names of inode_ops.list. */
-void dir_snapshot_read(struct fs *fs, fuse_req_t req, struct inode *dir, struct dir_snapshot *l,
-	size_t size, off_t off);
+static inline bool dir_snapshot_is_complete(const struct dir_snapshot *l)
+{
+	return l->n > 0 && l->copied.len == 0;
+}
+
 struct dir_snapshot *dir_snapshot_new(struct fs *fs, const struct inode *dir);
 /* Has a program opened the directory under this process, and not closed it? */
 bool dir_is_open(const struct fs *fs, const struct inode *dir);

@@ -76,7 +76,8 @@ struct fs {
 
 	/* For the files of fs/ with these names. */
 	struct catch_up *catch_ups; /* utlist; owned */
-	uint64_t slow_listing_ns;   /* catch_up.c: when the last one has ended */
+	uint64_t listing_paused_ns; /* catch_up.c: when listings last had to wait for a turn */
+	uint64_t listing_ns;        /* the time that they have taken since */
 	struct busy_poll busy_poll;
 	struct dues dues; /* the timers of requests, also for the folders */
 	struct notifier notifier;

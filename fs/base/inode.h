@@ -29,9 +29,9 @@ struct inode_ops {
 	/* May thread `tid` open the directory with these flags? 0 or the errno. Empty: always. */
 	int (*opendir_errno)(int flags, uint32_t tid);
 	void (*readdir)(struct fs *fs, fuse_req_t req, struct inode *dir, size_t size, off_t off);
-	/* Used instead of `readdir`: adds ".." and all names to a snapshot, which the open
-	 * description keeps. */
-	void (*list)(struct fs *fs, struct inode *dir, struct dir_snapshot *l);
+	/* Used instead of `readdir`: adds ".." and a slice of the names to a snapshot, which the
+	 * open description keeps. true: it is to be called again for more. */
+	bool (*list)(struct fs *fs, struct inode *dir, struct dir_snapshot *l);
 	/* Used instead of both if the names are not in memory: fills the snapshot when it is to
 	 * begin, and answers from it. */
 	void (*list_later)(struct fs *fs, fuse_req_t req, struct inode *dir, struct dir_snapshot *l,

@@ -222,10 +222,10 @@ struct cached_move {
 
 /* The last listing of a directory: see stat_ahead.c. */
 struct cached_listing {
-	uint64_t dir;     /* 0: none */
-	uint64_t cursor;  /* of core_cache_next(): the names before it were asked for */
-	uint64_t last_ms; /* uv_now() of the listing, or of the last of `misses` */
-	unsigned misses;  /* lookups that have had to wait since */
+	uint64_t dir;                  /* 0: none */
+	uint64_t last_ms;              /* uv_now() of the listing, or of the last of `misses` */
+	unsigned misses;               /* lookups that have had to wait since */
+	struct core_list_cursor asked; /* the names up to this one were asked for */
 };
 
 /* The node catches up for the names that are unconfirmed: see naming.c. */

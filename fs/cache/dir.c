@@ -206,22 +206,34 @@ static uint64_t parent_st_ino(struct fs *fs, struct inode *dir)
 	return info.dir > CORE_CACHE_ROOT ? cached_listed_ino(fs, info.dir) : INO_CACHE;
 }
 
-static void dir_list(struct fs *fs, struct inode *dir, struct dir_snapshot *l)
-{
-	char text[CORE_NAME_MAX + 1];
-	struct core_cache_entry entry;
-	uint64_t cursor = 0;
+struct copying {
+	struct fs *fs;
+	struct dir_snapshot *to;
+};
 
-	cached_note_listing(fs, cached_dir_file(fs, dir));
-	dir_snapshot_add(l, "..", parent_st_ino(fs, dir), S_IFDIR);
-	while (core_cache_next(fs->o.core, cached_dir_file(fs, dir), &cursor, &entry)) {
-		memcpy(text, entry.name.bytes, entry.name.len);
-		text[entry.name.len] = '\0';
-		dir_snapshot_add(l, text, cached_listed_ino(fs, entry.file),
-			entry.directory ? S_IFDIR
-			: entry.symlink ? S_IFLNK
-					: S_IFREG);
+static void copy_name(void *arg, const struct core_cache_entry *e)
+{
+	const struct copying *c = arg;
+	char text[CORE_NAME_MAX + 1];
+
+	memcpy(text, e->name.bytes, e->name.len);
+	text[e->name.len] = '\0';
+	dir_snapshot_add(c->to, text, cached_listed_ino(c->fs, e->file),
+		e->directory ? S_IFDIR
+		: e->symlink ? S_IFLNK
+			     : S_IFREG);
+}
+
+static bool dir_list(struct fs *fs, struct inode *dir, struct dir_snapshot *l)
+{
+	const uint64_t file = cached_dir_file(fs, dir);
+
+	cached_note_listing(fs, file);
+	if (l->copied.len == 0) {
+		dir_snapshot_add(l, "..", parent_st_ino(fs, dir), S_IFDIR);
 	}
+	return core_cache_list(
+		fs->o.core, file, &l->copied, DIR_SLICE_NAMES, copy_name, &(struct copying){fs, l});
 }
 
 /* --- create --------------------------------------------------------------------------------- */

@@ -26,11 +26,22 @@ void cached_note_listing(struct fs *fs, uint64_t dir)
 	*listing_of(fs, dir) = (struct cached_listing){.dir = dir, .last_ms = uv_now(fs->loop)};
 }
 
+struct asking {
+	struct core *core;
+	uint64_t dir;
+};
+
+static void ask_for(void *arg, const struct core_cache_entry *e)
+{
+	const struct asking *a = arg;
+
+	(void)core_cache_is_current(a->core, a->dir, e->name); /* else it asks for the line */
+}
+
 void cached_stat_ahead(struct fs *fs, uint64_t dir)
 {
 	struct cached_listing *l = listing_of(fs, dir);
 	struct core *core = fs->o.core;
-	struct core_cache_entry entry;
 
 	if (l->dir != dir || uv_now(fs->loop) > l->last_ms + PAUSE_MAX_MS ||
 		core_cache_lease_end_ms(core) == 0) {
@@ -41,7 +52,6 @@ void cached_stat_ahead(struct fs *fs, uint64_t dir)
 		return;
 	}
 	guess_count(GUESS_LISTING_IS_EXAMINED);
-	for (int i = 0; i < NAMES_AHEAD && core_cache_next(core, dir, &l->cursor, &entry); i++) {
-		(void)core_cache_is_current(core, dir, entry.name); /* else it asks for the line */
-	}
+	(void)core_cache_list(
+		core, dir, &l->asked, NAMES_AHEAD, ask_for, &(struct asking){core, dir});
 }

@@ -65,18 +65,29 @@ static void on_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 	DISPATCH(req, parent, lookup, ENOTDIR, name);
 }
 
+/* The node catches up between two slices, and does its other work meanwhile. */
+static void copy_slice(struct fs *fs, const struct catch_up_call *call)
+{
+	if (call->dir->ops->list(fs, call->dir, call->snapshot)) {
+		catch_up(fs, call, copy_slice);
+		return;
+	}
+	call->snapshot->copied.len = 0;
+	dir_snapshot_reply(call->snapshot, call->req, call->size, call->off);
+}
+
 static void read_dir(struct fs *fs, const struct catch_up_call *call)
 {
-	if (call->snapshot != NULL && call->dir->ops->list_later != NULL) {
+	if (call->snapshot == NULL) {
+		DISPATCH(call->req, call->dir->id, readdir, ENOTDIR, call->size, call->off);
+	} else if (call->dir->ops->list_later != NULL) {
 		call->dir->ops->list_later(
 			fs, call->req, call->dir, call->snapshot, call->size, call->off);
-		return;
+	} else if (dir_snapshot_begins(call->snapshot, call->req, call->dir, call->off)) {
+		copy_slice(fs, call);
+	} else {
+		dir_snapshot_reply(call->snapshot, call->req, call->size, call->off);
 	}
-	if (call->snapshot != NULL) {
-		dir_snapshot_read(fs, call->req, call->dir, call->snapshot, call->size, call->off);
-		return;
-	}
-	DISPATCH(call->req, call->dir->id, readdir, ENOTDIR, call->size, call->off);
 }
 
 /* A listing shows every name that any node had made when the listing began. */

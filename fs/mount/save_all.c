@@ -35,9 +35,11 @@ static void put_listings(const struct fs *fs)
 
 		w.id = l->id;
 		w.inode = l->inode_id;
-		w.entries = saved_bytes(l->buf, l->used);
-		w.starts = l->starts;
-		w.n_starts = l->n;
+		if (dir_snapshot_is_complete(l)) {
+			w.entries = saved_bytes(l->buf, l->used);
+			w.starts = l->starts;
+			w.n_starts = l->n;
+		}
 		SAVE(fs, LISTING, listing, w.id, &w);
 	}
 }

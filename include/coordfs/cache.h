@@ -169,6 +169,19 @@ struct core_cache_entry {
 bool core_cache_next(
 	struct core *c, uint64_t dir, uint64_t *cursor, struct core_cache_entry *ret_entry);
 
+/* The last name that a listing has passed. Zeros: none. */
+struct core_list_cursor {
+	size_t len;
+	uint8_t name[CORE_NAME_MAX];
+};
+
+typedef void core_cache_entry_fn(void *arg, const struct core_cache_entry *e);
+
+/* The same in the order of the names, for up to `max` of them. So a name also comes once if its
+ * value is replaced between two calls. `visit` must change no name. false: the end. */
+bool core_cache_list(struct core *c, uint64_t dir, struct core_list_cursor *after, size_t max,
+	core_cache_entry_fn *visit, void *arg);
+
 #define CORE_CACHE_DEPTH_MAX 64u /* of recursive listings; arbitrary */
 
 struct core_cache_visitor {

@@ -173,9 +173,18 @@ static void count_name(void *tour, const struct core_stored *name)
 	t->calls++;
 }
 
-/* Three ways to list them each give both names. */
+static void count_entry(void *tour, const struct core_cache_entry *e)
+{
+	struct tour *t = tour;
+
+	TOUR_CHECK(t, e->file == t->file && !e->directory);
+	t->calls++;
+}
+
+/* Four ways to list them each give both names. */
 static void list_names(struct tour *t)
 {
+	struct core_list_cursor after = {0};
 	struct core_stored stored = {0};
 	struct core_cache_entry entry;
 
@@ -185,10 +194,13 @@ static void list_names(struct tour *t)
 		count_name(t, &stored);
 	}
 	TOUR_CHECK(t, t->calls == 4);
-	for (uint64_t cursor = 0; core_cache_next(t->core, t->dir, &cursor, &entry); t->calls++) {
-		TOUR_CHECK(t, entry.file == t->file && !entry.directory);
+	for (uint64_t cursor = 0; core_cache_next(t->core, t->dir, &cursor, &entry);) {
+		count_entry(t, &entry);
 	}
 	TOUR_CHECK(t, t->calls == 6);
+	TOUR_CHECK(t, core_cache_list(t->core, t->dir, &after, 1, count_entry, t));
+	TOUR_CHECK(t, !core_cache_list(t->core, t->dir, &after, 1, count_entry, t));
+	TOUR_CHECK(t, t->calls == 8);
 	TOUR_CHECK(t, core_cache_may_have(t->core, t->dir, LINK));
 	TOUR_CHECK(t, !core_cache_may_have(t->core, t->dir, MOVED));
 	tour_go_on(t);

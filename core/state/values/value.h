@@ -194,6 +194,8 @@ static inline struct core_name value_name(const struct value *v)
 	return (struct core_name){v->key + VALUE_KEY_DIR_BYTES, v->key_len - VALUE_KEY_DIR_BYTES};
 }
 
+tally_name_fn value_name_in_tally;
+
 /* Is this a name for a directory of the records of periodic jobs? */
 static inline bool value_name_is_of_records(struct core_name name)
 {

@@ -192,6 +192,10 @@ inode_numbers_differ_and_stay_below_2_to_the_53() {
 	rm -r locks/{directory,file}
 }
 
+a_wide_directory_is_listed_whole() {
+	"$SOURCE/tests/mount/cache/wide_directory.py" "$(socket 1)" "$(mnt 1)/cache" "$(mnt 2)/cache"
+}
+
 run_cases \
 	inode_numbers_differ_and_stay_below_2_to_the_53 \
 	files_behave_as_programs_expect \
@@ -205,4 +209,5 @@ run_cases \
 	an_interrupted_append_happens_once \
 	users_do_what_the_modes_allow \
 	sqlite_on_two_nodes_keeps_its_database \
-	a_repository_of_git_lives_in_it
+	a_repository_of_git_lives_in_it \
+	a_wide_directory_is_listed_whole

@@ -392,6 +392,30 @@ static void a_hidden_value_is_listed_when_it_is_written(void **state)
 	assert_value(w, "x", "seen");
 }
 
+static void append_name(void *text, const struct core_cache_entry *e)
+{
+	strncat(text, e->name.bytes, e->name.len);
+}
+
+static void a_listing_in_slices_has_a_replaced_name_once(void **state)
+{
+	struct world *w = *state;
+	struct core_list_cursor after = {0};
+	char names[16] = "";
+
+	for (const char *const *name = (const char *[]){"d", "a", "c", "b", "x", "y", NULL};
+		*name != NULL; name++) {
+		(void)create(w, 1, *name, false);
+	}
+	assert_true(core_cache_list(core_at(w, 1), CORE_CACHE_ROOT, &after, 2, append_name, names));
+	assert_string_equal(names, "ab");
+	rename_name(w, 1, "x", "a");
+	rename_name(w, 1, "y", "c");
+	assert_false(
+		core_cache_list(core_at(w, 1), CORE_CACHE_ROOT, &after, 2, append_name, names));
+	assert_string_equal(names, "abcd");
+}
+
 /* The caller was told that the operation has timed out. */
 static void what_nobody_waits_for_any_more_is_not_left_hidden(void **state)
 {
@@ -836,6 +860,7 @@ int main(void)
 		cache_test(a_renamed_value_brings_its_bytes),
 		cache_test(a_renamed_value_takes_no_older_version_along),
 		cache_test(a_hidden_value_is_listed_when_it_is_written),
+		cache_test(a_listing_in_slices_has_a_replaced_name_once),
 		cache_test(what_nobody_waits_for_any_more_is_not_left_hidden),
 		cache_test(nor_is_a_value_whose_answer_was_ready),
 		cache_test(a_value_is_discarded_however_long_that_takes),
