@@ -7,7 +7,7 @@
  *
  * The first answer tells a check its entry: the one behind `last`. Later questions name that entry,
  * and the check succeeds when `stored` has reached it. Any entry will do. If none comes, the leader
- * appends an empty one, at most once a second for all checks of all servers.
+ * appends an empty one, at most twice a second for all checks of all servers.
  *
  * The leader keeps nothing of a question, so a lost frame or a new leader needs no further rule.
  */
@@ -16,8 +16,9 @@
 
 #include "core/base/base.h"
 
-#define FRESH_PROOF_EVERY_MS UINT64_C(1000) /* as often as the Helm chart's probes ask */
-#define FRESH_PROOF_WAIT_MS UINT64_C(2500)  /* less than their timeout */
+#define FRESH_PROOF_EVERY_MS UINT64_C(500) /* a probe of Kubernetes waits for a second by default  \
+					    */
+#define FRESH_PROOF_WAIT_MS UINT64_C(2500) /* less than the timeout of the Helm chart's probes */
 
 void fresh_proof_init(struct node *n);
 void fresh_proof_fini(struct node *n);

@@ -353,7 +353,7 @@ static void an_idle_cluster_writes_one_entry_in_ten_seconds(void **state)
 	world_free(w);
 }
 
-static void all_callers_of_all_servers_share_one_entry_a_second(void **state)
+static void all_callers_of_all_servers_share_their_entries(void **state)
 {
 	struct world *w = start(3);
 	const uint64_t before = last_index(w);
@@ -427,7 +427,7 @@ int main(void)
 			a_server_that_stores_nothing_is_noticed_in_time_whatever_the_cause),
 		cmocka_unit_test(ordinary_days_raise_nothing),
 		cmocka_unit_test(an_idle_cluster_writes_one_entry_in_ten_seconds),
-		cmocka_unit_test(all_callers_of_all_servers_share_one_entry_a_second),
+		cmocka_unit_test(all_callers_of_all_servers_share_their_entries),
 		cmocka_unit_test(a_proof_from_before_the_call_does_not_count),
 		cmocka_unit_test(a_check_outlasts_a_change_of_the_leader),
 		cmocka_unit_test(disks_that_hang_are_named_although_nothing_commits),
