@@ -72,7 +72,7 @@ void dir_snapshot_add(struct dir_snapshot *l, const char *name, uint64_t st_ino,
 
 bool dir_snapshot_begins(struct dir_snapshot *l, fuse_req_t req, const struct inode *dir, off_t off)
 {
-	if (off != 0 && dir_snapshot_is_complete(l)) {
+	if (off != 0 && l->n > 0 && l->copied.len == 0) {
 		return false;
 	}
 	l->req = req;

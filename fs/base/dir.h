@@ -93,11 +93,6 @@ bool dir_snapshot_begins(
 	struct dir_snapshot *l, fuse_req_t req, const struct inode *dir, off_t off);
 /* Answers a READDIR from a complete snapshot. */
 void dir_snapshot_reply(const struct dir_snapshot *l, fuse_req_t req, size_t size, off_t off);
-static inline bool dir_snapshot_is_complete(const struct dir_snapshot *l)
-{
-	return l->n > 0 && l->copied.len == 0;
-}
-
 struct dir_snapshot *dir_snapshot_new(struct fs *fs, const struct inode *dir);
 /* Has a program opened the directory under this process, and not closed it? */
 bool dir_is_open(const struct fs *fs, const struct inode *dir);

@@ -35,7 +35,7 @@ static void put_listings(const struct fs *fs)
 
 		w.id = l->id;
 		w.inode = l->inode_id;
-		if (dir_snapshot_is_complete(l)) {
+		if (l->copied.len == 0) { /* else the successor begins again */
 			w.entries = saved_bytes(l->buf, l->used);
 			w.starts = l->starts;
 			w.n_starts = l->n;
