@@ -110,6 +110,8 @@
 #define WIRE_FORMAT_HISTORY 12u
 /* Of a HistorySet that the quota of its token limits. */
 #define WIRE_FORMAT_HISTORY_QUOTAS 13u
+/* Of commits of several values. */
+#define WIRE_FORMAT_COMMITS 13u
 /* The newest format that this program reads. */
 #define WIRE_FORMAT_NEWEST 13u
 

@@ -74,6 +74,8 @@ static bool adds_bytes(const Wire__Command *command)
 {
 	return command->op_case == WIRE__COMMAND__OP_QUEUE_PUSH ||
 	       command->op_case == WIRE__COMMAND__OP_VALUE_CREATE ||
+	       command->op_case == WIRE__COMMAND__OP_VALUE_STAGE ||
+	       command->op_case == WIRE__COMMAND__OP_VALUE_COMMIT ||
 	       command->op_case == WIRE__COMMAND__OP_HISTORY_SET;
 }
 

@@ -58,7 +58,8 @@ void caches_session_lost(struct node *n)
 	if (NODE_PLANTED(PLANT_CACHE_OUTLIVES)) {
 		return;
 	}
-	ops_session_lost(n); /* first, because operations have pinned lines */
+	ops_session_lost(n); /* first, because operations and commits have pinned lines */
+	commits_session_lost(n);
 	images_session_lost(n);
 	loans_end(n);
 	lines_session_lost(n);
@@ -128,6 +129,7 @@ void caches_tick(struct node *n)
 	loans_tick(n);
 	idle_lines_tick(n);
 	ops_tick(n);
+	commits_tick(n);
 	home_tick(n);
 	cache_sync_tick(n);
 	ephemeral_tick(n);
@@ -162,6 +164,7 @@ void caches_shutdown(struct node *n)
 
 	makers_clear(n, true);
 	ops_shutdown(n);
+	commits_shutdown(n);
 	DL_FOREACH_SAFE (n->caches->images, im, next) {
 		image_write(n, im);
 	}
@@ -182,6 +185,7 @@ void caches_fini(struct node *n)
 {
 	makers_clear(n, false);
 	checks_fini(n);
+	commits_fini(n);
 	ops_fini(n);
 	images_fini(n);
 	losses_fini(n);

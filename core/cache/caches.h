@@ -106,5 +106,8 @@ void makers_inherit(struct node *n, const Wire__SavedMaker *w);
 bool images_stored(struct node *n, const struct stored_thing *thing, enum status st);
 /* Does a command that is not submitted yet rely on this thing in the store? */
 bool images_store(const struct node *n, const struct stored_thing *thing);
+/* The same two for the staged values of commits. */
+bool commits_stored(struct node *n, const struct stored_thing *thing, enum status st);
+bool commits_store(const struct node *n, const struct stored_thing *thing);
 
 #endif

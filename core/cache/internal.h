@@ -5,6 +5,7 @@
  *   value.c   reads and changes of front-ends, at once from memory
  *   op.c, op_names.c, op_watches.c   operations that wait: for a line or a sync, for a change of
  *             names, and as a watch
+ *   commit.c, commit_stage.c, commit_plan.c   changes of several values in one step
  *   recent.c  the names that have changed lately, for watchers of directories
  *   keys.c    the lines that a change of names needs
  *   line.c    lines that this node has, asks for, and gives back
@@ -110,6 +111,7 @@ struct cache_line {
 	bool was_read;  /* read since the grant */
 	bool leaving;   /* the recall is being executed: change nothing here any more */
 	bool unsure;    /* the kernel still caches pages from a lost session */
+	bool sealed;    /* `pinned` is a commit that another node may show already: do not read */
 	struct core_cache_op *pinned;  /* borrowed: a change of names that relies on the line */
 	struct core_cache_op *waits;   /* utlist by wait_prev/wait_next */
 	struct core_cache_op *watches; /* the same; they keep the line here while nothing changes */
@@ -271,6 +273,8 @@ struct core_cache_op {
 	bool is_permit;   /* it only pins the line of permit.c */
 	bool is_admitted; /* it has got the permit */
 	struct permit_wait permit;
+	struct core_commit
+		*commit; /* borrowed: that it is a part of, and not on caches->ops; or NULL */
 	core_cache_may_fn *may; /* must allow the change before it is submitted; NULL: no check */
 	uint8_t *packed;        /* owned: the command of a change of names; or NULL */
 	size_t len;
@@ -419,6 +423,11 @@ struct caches {
 	struct watch_list *marks;     /* of `ephemerals`, by the node or session of the mark */
 	uint64_t makers_tick_ms;      /* the last call of ephemeral_tick() */
 
+	struct core_commit *commits;        /* utlist; owned */
+	struct core_commit *commit_answers; /* utlist by answer_prev/answer_next */
+	struct commit_load *commit_loads; /* uthash: those with bytes in the store, or on the way */
+	uint32_t last_stage;
+
 	struct core_cache_op *ops; /* utlist; owned */
 	struct core_cache_op *answers;
 	struct watch_list *trees;           /* by directory */
@@ -484,6 +493,8 @@ void lines_shutdown(struct node *n);
 void lines_late(struct node *n);
 void lines_turn(struct node *n);
 void lines_evict(struct node *n);
+/* Ask for a line that an operation will wait for. false: this node may not ask yet. */
+bool line_ask_ahead(struct node *n, uint64_t key, bool change);
 /* Send the pending request again. */
 void line_ask_again(struct node *n, struct cache_line *l);
 /* Take the index and the value of a grant or a loan. */
@@ -520,6 +531,7 @@ void stall_reported(struct node *n, const Wire__CacheStall *w);
 bool value_is_ahead(const struct node *n, uint64_t file);
 /* Does this client's token keep it from having the value's line? Accepts NULL. */
 bool value_is_closed(const struct node *n, const struct value *v);
+uint32_t value_without_setid(uint32_t mode);
 /* `l`: the value's line, if this node has it; or NULL. */
 void value_describe(const struct value *v, const struct cache_line *l, const struct cache_image *im,
 	struct core_cache_info *ret_info);
@@ -707,6 +719,19 @@ void ops_turn(struct node *n);
 void ops_tick(struct node *n);
 void ops_shutdown(struct node *n);
 void ops_fini(struct node *n);
+
+/* commit.c */
+/* The commit's operation has pinned the line that it has waited for. */
+void commit_line_pinned(struct core_commit *c);
+/* As op_pinned_step(). */
+void commit_pinned_step(struct core_commit *c);
+bool commits_answer(struct node *n);
+void commits_retry_waits(struct node *n);
+void commits_tick(struct node *n);
+void commits_note_waits(const struct node *n, struct waits *w);
+void commits_session_lost(struct node *n);
+void commits_shutdown(struct node *n);
+void commits_fini(struct node *n);
 
 /* home.c */
 void home_want(struct node *n, uint64_t from, const Wire__CacheWant *w);

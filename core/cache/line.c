@@ -79,7 +79,7 @@ void line_used(struct node *n, struct cache_line *l, uint64_t bytes)
 bool line_reads(const struct node *n, const struct cache_line *l)
 {
 	return (l->held != CORE_CACHE_INVALID || n->now_ms < l->loan.until_ms) && !l->unsure &&
-	       node_lives(n) &&
+	       !l->sealed && node_lives(n) &&
 	       (state_index(n->state) >= l->index || NODE_PLANTED(PLANT_CACHE_NO_BARRIER));
 }
 
@@ -114,6 +114,22 @@ static void ask(struct node *n, struct cache_line *l, bool change)
 	if (home != 0) {
 		node_send_frame(n, home, WIRE_FRAME(CACHE_WANT, cache_want, &w));
 	}
+}
+
+bool line_ask_ahead(struct node *n, uint64_t key, bool change)
+{
+	struct cache_line *l = line_find(n, key);
+
+	if (l != NULL &&
+		(l->want != 0 || l->leaving || l->unsure || l->held == CORE_CACHE_EXCLUSIVE ||
+			(l->held == CORE_CACHE_SHARED && !change))) {
+		return true;
+	}
+	if (!node_lives(n) || !node_may_use(n, USE_LINE, key)) {
+		return false;
+	}
+	ask(n, line_get(n, key), change);
+	return true;
 }
 
 void line_ask_again(struct node *n, struct cache_line *l)

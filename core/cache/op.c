@@ -17,17 +17,20 @@ void cache_op_wait_on(struct node *n, struct core_cache_op *op, uint64_t key)
 	line_queue(n, op->line);
 }
 
+void cache_line_unpin(struct node *n, struct cache_line *l)
+{
+	l->pinned = NULL;
+	l->index = state_index(n->state);
+	ops_watched(n, l);
+	images_follow(n, l);
+	bytes_follow(n, l);
+	line_queue(n, l);
+}
+
 void cache_op_unpin(struct node *n, struct core_cache_op *op)
 {
 	for (unsigned i = 0; i < op->n_pins; i++) {
-		struct cache_line *l = line_find(n, op->keys.of[i]);
-
-		l->pinned = NULL;
-		l->index = state_index(n->state); /* its name may have changed */
-		ops_watched(n, l);
-		images_follow(n, l);
-		bytes_follow(n, l);
-		line_queue(n, l);
+		cache_line_unpin(n, line_find(n, op->keys.of[i]));
 	}
 	op->n_pins = 0;
 }
@@ -256,11 +259,17 @@ void core_cache_will_write(struct core_cache_op *op, uint64_t size)
 
 static bool pins(const struct core_cache_op *op)
 {
-	return op->packed != NULL || op->is_permit;
+	return op->packed != NULL || op->is_permit || op->commit != NULL;
 }
 
 static bool can_use(const struct node *n, const struct core_cache_op *op)
 {
+	if (!op->change && pins(op)) {
+		/* A loan ends without a recall, and a pin would keep a writer from filling its
+		 * value. */
+		return op->line->held != CORE_CACHE_INVALID && !op->line->leaving &&
+		       !images_are_held(op->line) && line_reads(n, op->line);
+	}
 	if (!op->change) {
 		return line_reads(n, op->line);
 	}
@@ -295,8 +304,13 @@ static void pin(struct node *n, struct core_cache_op *op)
 
 	cache_op_detach(n, op);
 	l->pinned = op;
-	l->used_ms = l->changed_ms = n->now_ms;
+	l->used_ms = n->now_ms;
+	l->changed_ms = op->change ? n->now_ms : l->changed_ms;
 	op->state = CACHE_OP_FLIES; /* or will soon */
+	if (op->commit != NULL) {
+		commit_line_pinned(op->commit);
+		return;
+	}
 	op->n_pins++;
 	if (op->n_pins < op->keys.n) {
 		cache_op_wait_on(n, op, op->keys.of[op->n_pins]);
@@ -407,7 +421,7 @@ bool caches_answer(struct node *n)
 		tell(op, op->status, op->result);
 		op_free(n, op);
 	}
-	return any;
+	return commits_answer(n) || any;
 }
 
 /* --- syncs ---------------------------------------------------------------------------------- */
@@ -608,6 +622,7 @@ void caches_note_waits(const struct node *n, struct waits *w)
 			waits_note(w, wait_of(n, op), op->since_ms);
 		}
 	}
+	commits_note_waits(n, w);
 }
 
 void caches_retry_waits(struct node *n)
@@ -619,6 +634,7 @@ void caches_retry_waits(struct node *n)
 			line_queue(n, op->line); /* asks the new home */
 		}
 	}
+	commits_retry_waits(n);
 }
 
 /* A submitted change may still happen: the log decides that when it ends the session. */

@@ -23,6 +23,8 @@ struct core_cache_op *cache_op_new(struct node *n, core_cache_fn *done, void *ar
 void cache_op_wait_on(struct node *n, struct core_cache_op *op, uint64_t key);
 /* Wait for the permit, and then for the first line. */
 void cache_op_queue(struct node *n, struct core_cache_op *op);
+/* The name of the line may have changed. */
+void cache_line_unpin(struct node *n, struct cache_line *l);
 void cache_op_unpin(struct node *n, struct core_cache_op *op);
 /* Remove the operation from the list of its state. */
 void cache_op_detach(struct node *n, struct core_cache_op *op);

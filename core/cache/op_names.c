@@ -103,6 +103,10 @@ void op_pinned_step(struct node *n, struct core_cache_op *op)
 {
 	enum status st;
 
+	if (op->commit != NULL) {
+		commit_pinned_step(op->commit);
+		return;
+	}
 	if (op->packed == NULL || op->n_pins < op->keys.n || op->submitted ||
 		!names_are_ready(n, op) || !(discards_seen_value(n, op) || bytes_are_sent(n, op))) {
 		return;

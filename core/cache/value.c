@@ -20,6 +20,7 @@ void value_describe(const struct value *v, const struct cache_line *l, const str
 		.directory = v->directory,
 		.symlink = v->symlink,
 		.links = 1 + v->rare->n_further,
+		.names = v->rare->names_hash,
 		.hidden = v->rare->hidden != 0 && (im == NULL || !im->show),
 		.attr = im != NULL ? im->is.attr : value_attr(v),
 		.version = MAX(im != NULL ? im->is.version : 0, value_version(v)),
@@ -400,7 +401,7 @@ static uint64_t next_mtime(const struct node *n, uint64_t mtime_ns)
 }
 
 /* S_ISGID without S_IXGRP once meant mandatory locking: keep it, as the kernel does. */
-static uint32_t without_setid(uint32_t mode)
+uint32_t value_without_setid(uint32_t mode)
 {
 	return mode & ~(uint32_t)(S_ISUID | (mode & S_IXGRP ? S_ISGID : 0));
 }
@@ -450,7 +451,7 @@ static void apply_change(struct node *n, const struct value *v, struct cache_ima
 		im->show = true;
 	}
 	if (change->clears_setid) {
-		im->is.attr.mode = without_setid(im->is.attr.mode);
+		im->is.attr.mode = value_without_setid(im->is.attr.mode);
 	}
 	core_cache_attr_set(&im->is.attr, change->set, &change->attr);
 	value_advance_ctime(&im->is.attr.ctime_ns, n->unix_ms);

@@ -263,7 +263,8 @@ static bool changes_access(const Wire__Command *c)
 	return c->op_case == WIRE__COMMAND__OP_QUEUE_RENAME ||
 	       c->op_case == WIRE__COMMAND__OP_QUEUE_SET_ATTR ||
 	       c->op_case == WIRE__COMMAND__OP_LOCK_SET_ATTR ||
-	       c->op_case == WIRE__COMMAND__OP_VALUE_SET_ATTR;
+	       c->op_case == WIRE__COMMAND__OP_VALUE_SET_ATTR ||
+	       (c->op_case == WIRE__COMMAND__OP_VALUE_COMMIT && c->value_commit->n_attrs > 0);
 }
 
 static bool is_client(const struct node *n, uint64_t node)

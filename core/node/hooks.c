@@ -226,6 +226,11 @@ static void on_applied(void *ctx, const struct applied_command *c)
 	if (c->command->op_case == WIRE__COMMAND__OP_VALUE_SET_ATTR) {
 		caches_attr_set(ctx, c->command->value_set_attr);
 	}
+	if (c->command->op_case == WIRE__COMMAND__OP_VALUE_COMMIT && c->status == ST_OK) {
+		for (size_t i = 0; i < c->command->value_commit->n_attrs; i++) {
+			caches_attr_set(ctx, c->command->value_commit->attrs[i]);
+		}
+	}
 }
 
 static uint64_t on_oldest_unix_ms(void *ctx, const struct queue *q)

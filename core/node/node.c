@@ -725,7 +725,8 @@ void node_client_down(struct node *n, uint64_t client)
 
 void node_store_put_done(struct node *n, const struct stored_thing *thing, enum status st)
 {
-	if (!uploads_stored(n, thing, st) && !images_stored(n, thing, st)) {
+	if (!uploads_stored(n, thing, st) && !images_stored(n, thing, st) &&
+		!commits_stored(n, thing, st)) {
 		queue_op_stored(n, thing, st);
 	}
 }
@@ -737,7 +738,8 @@ void node_store_got(struct node *n, uint64_t request, const void *data, size_t l
 
 bool node_expects_stored(const struct node *n, const struct stored_thing *thing)
 {
-	return commands_store(n, thing) || queue_ops_store(n, thing) || images_store(n, thing);
+	return commands_store(n, thing) || queue_ops_store(n, thing) || images_store(n, thing) ||
+	       commits_store(n, thing);
 }
 
 static bool is_coming(const struct node *n, const struct stored_thing *thing)

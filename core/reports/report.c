@@ -288,6 +288,7 @@ static void add_features(const struct node *n, cJSON *root)
 		const char *name;
 		uint32_t format;
 	} features[] = {
+		{"commits", WIRE_FORMAT_COMMITS},
 		{"error_fields", 0},
 		{"idempotency_keys", WIRE_FORMAT_PUSH_KEYS},
 		{"leases", WIRE_FORMAT_LEASES},

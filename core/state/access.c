@@ -6,6 +6,7 @@
 #include "core/state/access.h"
 #include "core/state/history/history.h"
 #include "core/state/queues/push_keys.h"
+#include "core/state/values/stage.h"
 
 #define NO_NAME ((struct core_name){"", 0})
 
@@ -319,6 +320,43 @@ bool access_needs_no_room(const struct state *s, const Wire__Command *cmd)
 	       creates_record(s, cmd->value_create);
 }
 
+/* Does the quota count only the bytes under the token's names, which staged ones are not? */
+static bool misses_staged(const struct rights *r, const Wire__Command *cmd)
+{
+	return access_has_own_quota(r) && cmd->format >= WIRE_FORMAT_QUOTAS;
+}
+
+/* A client could name any token in its stages. */
+static uint64_t staged_by_token(const struct state *s, const Wire__Command *cmd)
+{
+	return cmd->limited_by != 0
+		       ? stage_bytes_of_session(s, cmd->session)
+		       : stage_bytes_of_token(s, cmd->session, cmd->value_stage->stage);
+}
+
+static uint64_t bytes_named(const struct state *s, uint64_t dir, ProtobufCBinaryData name)
+{
+	const struct value *v = value_child(s, dir, name_of(name));
+
+	return v != NULL && !v->directory ? v->tally.own : 0;
+}
+
+/* Other writes may have taken the room since the values were staged. */
+static bool commit_has_room(const struct state *s, const struct rights *r, const Wire__Command *cmd)
+{
+	const Wire__ValueCommit *w = cmd->value_commit;
+	uint64_t added = 0, freed = 0;
+
+	for (size_t i = 0; i < w->n_puts; i++) {
+		added += w->puts[i]->bytes; /* the commit fails if that is wrong */
+		freed += bytes_named(s, w->puts[i]->dir, w->puts[i]->name);
+	}
+	for (size_t i = 0; i < w->n_removals; i++) {
+		freed += bytes_named(s, w->removals[i]->dir, w->removals[i]->name);
+	}
+	return added <= freed || has_room(s, r, cmd->format, added - freed);
+}
+
 static bool is_empty(const Wire__QueuePush *w)
 {
 	return w->n_messages + w->n_stored + w->key.len == 0;
@@ -340,6 +378,12 @@ static bool is_within_quota(const struct state *s, const struct rights *r, const
 		return has_room(s, r, cmd->format, VALUE_OVERHEAD);
 	case WIRE__COMMAND__OP_VALUE_WRITE:
 		return write_has_room(s, r, cmd);
+	case WIRE__COMMAND__OP_VALUE_STAGE:
+		return has_room(s, r, cmd->format,
+			stage_needs(cmd->value_stage) +
+				(misses_staged(r, cmd) ? staged_by_token(s, cmd) : 0));
+	case WIRE__COMMAND__OP_VALUE_COMMIT:
+		return !misses_staged(r, cmd) || commit_has_room(s, r, cmd);
 	default:
 		return true;
 	}
@@ -460,6 +504,65 @@ static bool may_create(const struct check *c, const Wire__ValueCreate *w)
 	return rights_allow_below(c->rights, &below);
 }
 
+/* May the staged value or tree `top` get this path? As in may_create(), the directories on the way
+ * to a writable prefix may be made. */
+static bool may_place(const struct check *c, const struct value *top, struct access *path)
+{
+	const size_t len = path->len;
+
+	if (rights_allow(c->rights, path)) {
+		return true;
+	}
+	*c->lacks = *path;
+	if (!top->directory || len == RIGHTS_PREFIX_MAX) {
+		return false;
+	}
+	path->name[path->len++] = '/';
+	if (rights_allow(c->rights, path) || !rights_allow_below(c->rights, path)) {
+		return rights_allow(c->rights, path);
+	}
+	for (const struct value *v = top->rare->children; v != NULL; v = v->dir_next) {
+		path->len = MIN(len + 1 + value_name(v).len, RIGHTS_PREFIX_MAX);
+		put_part(path, len + 1, value_name(v));
+		if (!may_place(c, v, path)) {
+			return false;
+		}
+	}
+	return true;
+}
+
+static bool may_put(const struct check *c, const Wire__Command *cmd, const Wire__ValuePut *w)
+{
+	const struct value *dir = value_find(c->state, w->dir);
+	const struct value *v =
+		stage_find(c->state, cmd->session, cmd->value_commit->stage, w->number);
+	struct access path;
+
+	return dir == NULL || v == NULL ||
+	       may_place(c, v, access_of_path(&path, VERB_WRITE, dir, name_of(w->name)));
+}
+
+/* All clients see the names and versions that its checks are about. */
+static bool may_commit(const struct check *c, const Wire__Command *cmd)
+{
+	const Wire__ValueCommit *w = cmd->value_commit;
+	bool may = true;
+
+	if (!commit_is_small(c->state, w)) {
+		return true; /* it has no effect */
+	}
+	for (size_t i = 0; may && i < w->n_attrs; i++) {
+		may = may_write(c, w->attrs[i]->file);
+	}
+	for (size_t i = 0; may && i < w->n_removals; i++) {
+		may = may_write_name(c, w->removals[i]->dir, w->removals[i]->name);
+	}
+	for (size_t i = 0; may && i < w->n_puts; i++) {
+		may = may_put(c, cmd, w->puts[i]);
+	}
+	return may;
+}
+
 static bool may_use_history(const struct check *c, ProtobufCBinaryData path)
 {
 	return rights_allow(c->rights, history_access(name_of(path), c->lacks));
@@ -517,6 +620,7 @@ static bool is_allowed(const struct check *c, const Wire__Command *cmd)
 	case WIRE__COMMAND__OP_LOCK_RELEASE:
 	case WIRE__COMMAND__OP_LOCK_RETURN:
 	case WIRE__COMMAND__OP_LOCK_BLOCKED:
+	case WIRE__COMMAND__OP_VALUE_UNSTAGE:
 	case WIRE__COMMAND__OP_LEASE_RENEW: /* see may_use_lease() */
 	case WIRE__COMMAND__OP_LEASE_END:
 		return true;
@@ -562,6 +666,10 @@ static bool is_allowed(const struct check *c, const Wire__Command *cmd)
 		return may_write(c, cmd->value_write->file);
 	case WIRE__COMMAND__OP_VALUE_SET_ATTR:
 		return may_write(c, cmd->value_set_attr->file);
+	case WIRE__COMMAND__OP_VALUE_STAGE:
+		return may_any(c->rights, VERB_WRITE, FOLDER_CACHE, c->lacks);
+	case WIRE__COMMAND__OP_VALUE_COMMIT:
+		return may_commit(c, cmd);
 	case WIRE__COMMAND__OP_HISTORY_SET:
 		return may_use_history(c, cmd->history_set->dir);
 	case WIRE__COMMAND__OP_HISTORY_ERASE:

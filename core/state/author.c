@@ -64,6 +64,7 @@ bool command_has_author(const Wire__Command *cmd)
 	case WIRE__COMMAND__OP_VALUE_RENAME:
 	case WIRE__COMMAND__OP_VALUE_SET_ATTR:
 	case WIRE__COMMAND__OP_VALUE_LINK:
+	case WIRE__COMMAND__OP_VALUE_COMMIT:
 	case WIRE__COMMAND__OP_HISTORY_SET:
 	case WIRE__COMMAND__OP_HISTORY_ERASE:
 		return true; /* also from a release that names no author */

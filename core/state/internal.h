@@ -29,6 +29,7 @@
  *   push_keys.c  the keys by which a repeated push is recognised
  *   queue_snapshot.c, queue_restore.c
  *   value.c     commands on the tree of values
+ *   stage.c, commit.c  several changes of it in one step
  *   value_table.c  values by number and name
  *   value_index.c, value_rare.c  their hash tables; the fields that few values have
  *   data.c      the bytes of a value
@@ -218,6 +219,7 @@ struct state {
 	struct finished_job *discarded; /* owned; by hh.next: those of removed queues */
 
 	struct value *values; /* owned; utlist, ordered by file: the root is the first */
+	struct value *stage;  /* owned; the directory of staged values: see values/stage.h */
 	struct value_index values_by_file;
 	struct value_index values_by_name;
 	struct value *loose; /* utlist by loose_prev/loose_next: hidden, or with a draft */
@@ -898,19 +900,38 @@ bool queue_restore_sort(struct state *s);
 
 enum status value_apply(
 	struct state *s, const struct session *of, const Wire__Command *cmd, uint64_t *ret_file);
-/* The session ended or was resumed: remove its hidden values and its drafts. */
+/* The session ended or was resumed: remove its hidden and staged values, and its drafts. */
 void values_drop_session(struct state *s, const struct session *of);
+
+/* These call the hooks `value_changed` and `value_announced`. */
+void value_tell(const struct state *s, const struct value *name, bool gone);
+void value_announce(const struct state *s, struct value_change change);
+/* Call when a name in `dir` is added, changed or removed. */
+void value_dir_changed(struct state *s, struct value *dir);
+/* Call when `name` is added, moved or removed: advances the ctime of its value. */
+void value_name_changed(struct state *s, struct value *name);
+/* Give a staged value the version and the times of this command, and the attributes that a commit
+ * can set. */
+void value_renew(struct state *s, struct value *v, const Wire__ValueAttr *w);
+/* The effects of a ValueRemove and of a ValueSetAttr that are known to be valid. */
+void value_take_away(struct state *s, struct value *name);
+void value_set_dir_attr(struct state *s, struct value *dir, const Wire__ValueSetAttr *cmd);
 
 /* --- value_table.c ------------------------------------------------------------------------ */
 
 struct value *value_find(const struct state *s, uint64_t file);
 struct value *value_child(const struct state *s, uint64_t dir, struct core_name name);
 tally_name_fn value_name_in_tally;
+/* Add the root and the stage. */
+void value_table_init(struct state *s);
 /* Add a value without a name. Its number is the largest so far. */
 struct value *value_new(struct state *s, uint64_t file, bool directory);
 /* Give a value a name, which is free, and a place, which is the largest so far. */
 void value_link(
 	struct state *s, struct value *v, struct value *dir, struct core_name name, uint64_t place);
+/* The same for a place that follows that of `before`; NULL: it precedes all. */
+void value_link_after(struct state *s, struct value *v, struct value *dir, struct core_name name,
+	uint64_t place, struct value *before);
 void value_unlink(struct state *s, struct value *v);
 /* For restore: add the value's bytes, with all below it, to those of its directory. */
 void value_tally_restored(struct value *v);
@@ -929,6 +950,8 @@ void value_stored_told(const struct state *s, const struct stored *what, enum st
 bool value_has_piece(const struct value *v, size_t i, const struct stored *what);
 /* Takes `data`. */
 void value_set_data(struct state *s, struct value *v, struct core_data *data);
+/* So many bytes were appended to its data. */
+void value_grown(struct state *s, struct value *v, uint64_t bytes);
 /* Set `changed_unix_ms` before: a time to live counts from then. */
 void value_set_attr(struct state *s, struct value *v, struct core_cache_attr attr);
 /* expiry.c: the value's time to live begins anew; 0: it has none. */
@@ -941,6 +964,11 @@ void value_draft_grown(struct state *s, struct value *v, uint64_t bytes);
 void value_drop_draft(struct state *s, struct value *v);
 /* Remove a value without children and further names. */
 void value_remove(struct state *s, struct value *v);
+/* The same for a staged one, of which no hook has heard. */
+void value_discard(struct state *s, struct value *v);
+/* Move the value of this name to another of its names, if it has one. Returns what has this name
+ * then, for value_remove(). */
+struct value *value_give_up_name(struct state *s, struct value *v);
 /* Remove the name that `v` has. The value is removed with its last name. */
 void value_remove_name(struct state *s, struct value *v);
 /* Free up to `values` values; returns true when none is left. */

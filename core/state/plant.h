@@ -34,6 +34,11 @@ enum state_plant {
 	PLANT_STATE_CHANGED_CHUNK_DROPPED, /* a changed chunk counts as a copy of the disk's */
 	PLANT_STATE_REPAIR_UNCHECKED,      /* another node's messages repair a chunk, unverified */
 	PLANT_STATE_DAMAGE_NOT_AWAITED,    /* an ack is applied without its damaged chunk */
+	/* These are bugs of a node, whose own list is full. */
+	PLANT_STATE_COMMIT_UNCONDITIONAL, /* a commit ignores the versions of its conditions */
+	PLANT_STATE_COMMIT_LACKS_LINE,    /* a commit changes its last name without the line */
+	PLANT_STATE_COMMIT_UNSEALED,      /* a node reads the old values of its commit under way */
+	PLANT_STATE_COMMIT_LEAVES_STAGED, /* a refused commit leaves its staged values */
 };
 
 #ifdef COORDFS_PLANT

@@ -6,6 +6,7 @@
 
 #include "core/state/plant.h"
 #include "core/state/queues/last_run.h"
+#include "core/state/values/stage.h"
 
 struct session *session_find(const struct state *s, uint64_t id)
 {
@@ -149,6 +150,7 @@ static void take_over(struct state *s, struct session *live, const Wire__Session
 		}
 	}
 	delegations_drop(s, live); /* only the predecessor knew who held these locks */
+	stages_drop_session(s, live);
 	if (open->crashed) {
 		names_drop_unacknowledged(s, live, open);
 		values_drop_session(s, live);

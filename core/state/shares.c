@@ -117,6 +117,8 @@ static enum share_kind kind_of(const struct state *s, const Wire__Command *cmd)
 			       : SHARE_KINDS_;
 	case WIRE__COMMAND__OP_VALUE_LINK:
 		return SHARE_NAMES;
+	case WIRE__COMMAND__OP_VALUE_STAGE:
+		return cmd->value_stage->offset == 0 ? SHARE_NAMES : SHARE_KINDS_;
 	default:
 		return SHARE_KINDS_;
 	}

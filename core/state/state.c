@@ -41,10 +41,7 @@ struct state *state_new(const struct state_limits *limits, const struct state_ho
 	state_set_hooks(s, hooks);
 	s->format = WIRE_FORMAT;
 	s->slice_end = UINT64_MAX;
-	s->values_by_file.kind = VALUES_BY_FILE;
-	s->values_by_name.kind = VALUES_BY_NAME;
-	(void)value_new(s, CORE_CACHE_ROOT, true); /* on the state's lists */
-	s->value_bytes = 0;                        /* the root does not count */
+	value_table_init(s);
 	return s;
 }
 
@@ -207,6 +204,9 @@ enum status command_carry_out(
 	case WIRE__COMMAND__OP_VALUE_WRITE:
 	case WIRE__COMMAND__OP_VALUE_SET_ATTR:
 	case WIRE__COMMAND__OP_VALUE_LINK:
+	case WIRE__COMMAND__OP_VALUE_STAGE:
+	case WIRE__COMMAND__OP_VALUE_UNSTAGE:
+	case WIRE__COMMAND__OP_VALUE_COMMIT:
 		return value_apply(s, of, cmd, ret_token);
 	case WIRE__COMMAND__OP_HISTORY_SET:
 	case WIRE__COMMAND__OP_HISTORY_ERASE:
@@ -375,6 +375,7 @@ static bool gives_back(const Wire__Command *cmd)
 	case WIRE__COMMAND__OP_QUEUE_MOVE:
 	case WIRE__COMMAND__OP_QUEUE_REMOVE:
 	case WIRE__COMMAND__OP_VALUE_REMOVE:
+	case WIRE__COMMAND__OP_VALUE_UNSTAGE:
 	case WIRE__COMMAND__OP_TOKEN_REVOKE:
 	case WIRE__COMMAND__OP_SESSION_USE: /* a client needs it to empty a queue */
 	case WIRE__COMMAND__OP_SESSION_OWNS_NOTHING:
@@ -405,6 +406,8 @@ static bool gives_back(const Wire__Command *cmd)
 	case WIRE__COMMAND__OP_VALUE_WRITE:
 	case WIRE__COMMAND__OP_VALUE_SET_ATTR:
 	case WIRE__COMMAND__OP_VALUE_LINK:
+	case WIRE__COMMAND__OP_VALUE_STAGE:
+	case WIRE__COMMAND__OP_VALUE_COMMIT:
 	case WIRE__COMMAND__OP_TOKEN_ADD:
 	case WIRE__COMMAND__OP_BACKUP_SAVED:
 	case WIRE__COMMAND__OP__NOT_SET:

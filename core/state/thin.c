@@ -66,6 +66,9 @@ bool thin_has_command(const struct state *s, const struct applied_command *c)
 	case WIRE__COMMAND__OP_VALUE_RENAME:
 	case WIRE__COMMAND__OP_VALUE_SET_ATTR:
 	case WIRE__COMMAND__OP_VALUE_LINK:
+	case WIRE__COMMAND__OP_VALUE_STAGE:
+	case WIRE__COMMAND__OP_VALUE_UNSTAGE:
+	case WIRE__COMMAND__OP_VALUE_COMMIT:
 		return c->status == ST_OK;
 	case WIRE__COMMAND__OP_VALUE_WRITE:
 		return has_written(s, c->command->value_write);
@@ -85,6 +88,34 @@ bool thin_needs_right(const Wire__Command *c)
 	return c->op_case == WIRE__COMMAND__OP_LOCK_SET_VALUE || has_lock_message(c);
 }
 
+union thin_of_commit {
+	Wire__ValueStage stage;
+	Wire__ValueCommit commit;
+};
+
+/* Take the bytes and the conditions out of a command of a commit. A client of an older release that
+ * gets one starts anew from a snapshot, and would end for a newer format. */
+static void thin_out_commit(Wire__Command *command, union thin_of_commit *ret_op)
+{
+	if (command->op_case == WIRE__COMMAND__OP_VALUE_STAGE) {
+		ret_op->stage = *command->value_stage;
+		ret_op->stage.quota = 0; /* the server has found room */
+		if (!ret_op->stage.symlink) {
+			ret_op->stage.stored += (uint32_t)ret_op->stage.data.len;
+			ret_op->stage.data.len = 0;
+		}
+		command->value_stage = &ret_op->stage;
+	} else if (command->op_case == WIRE__COMMAND__OP_VALUE_COMMIT) {
+		ret_op->commit = *command->value_commit;
+		ret_op->commit.lease = ret_op->commit.lock.len = ret_op->commit.n_checks = 0;
+		command->value_commit = &ret_op->commit;
+	} else if (command->op_case != WIRE__COMMAND__OP_VALUE_UNSTAGE) {
+		return;
+	}
+	command->stored = 0;
+	command->format = WIRE_FORMAT_CLIENTS;
+}
+
 void thin_put_command(const struct state *s, const struct applied_command *c, struct wire_buf *out)
 {
 	Wire__FeedRecord record = WIRE__FEED_RECORD__INIT;
@@ -92,7 +123,9 @@ void thin_put_command(const struct state *s, const struct applied_command *c, st
 	Wire__ValueRemove removal;
 	Wire__ValueWrite write;
 	Wire__LeaseRef lease;
+	union thin_of_commit of_commit;
 
+	thin_out_commit(&command, &of_commit);
 	if (command.op_case == WIRE__COMMAND__OP_LOCK_ACQUIRE && command.lease != NULL) {
 		const struct cluster_lease *l = cluster_lease_of(s, &command);
 

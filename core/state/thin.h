@@ -7,6 +7,7 @@
  *
  *   commands of sessions, leases, locks, names  as they are, to all clients
  *   a write of a value                      its last command, without bytes, to all clients
+ *   the commands of a commit                without bytes and conditions, to all clients
  *   any other command                       only its result, to the client that sent it
  *   a queue that is made, changed, removed  the queue, to all clients; so is a rare failure
  *   the counts of a queue                   once, at the end of each batch

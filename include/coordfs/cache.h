@@ -118,6 +118,7 @@ struct core_cache_info {
 	bool directory;
 	bool symlink;   /* `data` is its target */
 	uint32_t links; /* number of names; 1 for a directory */
+	uint64_t names; /* of a directory: a hash of the set of its names in main memory */
 	/* The value was created hidden and becomes visible when its bytes are first set by
 	 * core_cache_change(), even to none. Until then only its creator sees it; for all others
 	 * the name does not exist, except that O_EXCL fails. If it is still hidden when the session

@@ -2,6 +2,7 @@
  * state_values.c - asserts the invariants of the values in the state.
  */
 #include "core/state/internal.h"
+#include "core/state/values/stage.h"
 #include "tests/invariants/invariants.h"
 
 void data_check(const struct core_data *d)
@@ -59,7 +60,7 @@ static void check_further(const struct state *s, const struct value *v)
 static uint64_t check_value(const struct state *s, const struct value *v)
 {
 	const struct value *c;
-	uint64_t below = 0;
+	uint64_t below = 0, names_hash = 0;
 	size_t n = 0;
 
 	check_further(s, v);
@@ -70,17 +71,20 @@ static uint64_t check_value(const struct state *s, const struct value *v)
 	ASSERT((v->dir == NULL) == (v->file == CORE_CACHE_ROOT));
 	if (v->dir != NULL) {
 		ASSERT(v->dir->directory);
-		ASSERT(value_name_is_valid(value_name(v)));
+		ASSERT(v->dir == s->stage ? stage_name_is_valid(s, value_name(v))
+					  : value_name_is_valid(value_name(v)));
 		ASSERT(value_child(s, v->dir->file, value_name(v)) == v);
 		ASSERT(state_name_of_line(s, XXH3_64bits(v->key, v->key_len)) == v);
 	}
 	DL_FOREACH2 (v->rare->children, c, dir_next) {
 		ASSERT(c->dir == v);
 		below += c->tally.own;
+		names_hash += XXH3_64bits(c->key, c->key_len);
 		ASSERT(c->dir_next == NULL || c->place < c->dir_next->place);
 		n++;
 	}
 	ASSERT(n == v->rare->n_children);
+	ASSERT(names_hash == v->rare->names_hash);
 	ASSERT(below == tally_total(v->rare->child_names));
 	ASSERT(v->tally.own == below + VALUE_OVERHEAD + v->rare->draft_bytes +
 				       (v->data != NULL ? core_data_size(v->data) : 0));
@@ -117,7 +121,7 @@ void value_table_check(const struct state *s)
 	const struct value *v;
 	uint64_t bytes = 0;
 	size_t n = 0;
-	size_t below = 1; /* the root is in no directory */
+	size_t below = 1 + s->stage->rare->n_children; /* the root is in no directory */
 	size_t loose = 0;
 	size_t expiring = 0;
 	size_t names = 0;

@@ -263,9 +263,29 @@ static bool may_be_act(const Wire__Command *cmd)
 	       cmd->op_case == WIRE__COMMAND__OP_BACKUP_SAVED || command_has_author(cmd);
 }
 
+/* Of a tree that a commit has removed, only the top is reported. */
+static void report_removals(
+	struct node *n, struct events *e, struct acts *all, const Wire__Command *cmd)
+{
+	for (size_t i = 0; i < cmd->value_commit->n_removals; i++) {
+		const Wire__ValueRemove *w = cmd->value_commit->removals[i];
+
+		if (w->directory && state_value(n->state, w->dir) != NULL) {
+			struct act a = {
+				.audit = {.unix_ms = cmd->unix_ms, .by = author_of_command(n)}};
+
+			describe_directory_removal(n, all, w, &a);
+			(void)audit_report(n, e, a.budget, &a.audit);
+		}
+	}
+}
+
 void acts_applied(
 	struct node *n, struct events *e, struct acts *all, const struct applied_command *c)
 {
+	if (c->status == ST_OK && c->command->op_case == WIRE__COMMAND__OP_VALUE_COMMIT) {
+		report_removals(n, e, all, c->command);
+	}
 	if (c->status == ST_OK && may_be_act(c->command)) {
 		struct act a = {.audit.unix_ms = c->command->unix_ms};
 

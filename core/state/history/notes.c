@@ -7,6 +7,8 @@
  */
 #include "core/state/history/internal.h"
 
+#include "core/state/values/stage.h"
+
 /* --- the names of directories --------------------------------------------------------------- */
 
 static void remember(const struct state *s, const struct value *dir, struct kept_dir is)
@@ -226,6 +228,37 @@ static bool note_rename(struct state *s, const Wire__ValueRename *w)
 	       note_place(s, to->dir, value_name(to), to);
 }
 
+static bool note_put(struct state *s, const Wire__Command *cmd, const Wire__ValuePut *w)
+{
+	return note_place(s, value_find(s, w->dir), name_of(w->name),
+		       stage_find(s, cmd->session, cmd->value_commit->stage, w->number)) &&
+	       note_names(s, value_child(s, w->dir, name_of(w->name)));
+}
+
+/* A slice may end after each change. The next one passes those that are done without any work. */
+static bool note_commit(struct state *s, const Wire__Command *cmd)
+{
+	const Wire__ValueCommit *w = cmd->value_commit;
+	bool goes_on = true;
+
+	if (!commit_is_small(s, w)) {
+		return true; /* it will be refused */
+	}
+	for (size_t i = 0; goes_on && i < w->n_attrs; i++) {
+		goes_on =
+			!state_slice_is_over(s) && note_names(s, value_find(s, w->attrs[i]->file));
+	}
+	for (size_t i = 0; goes_on && i < w->n_removals; i++) {
+		goes_on = !state_slice_is_over(s) &&
+			  note_names(s, value_child(s, w->removals[i]->dir,
+						name_of(w->removals[i]->name)));
+	}
+	for (size_t i = 0; goes_on && i < w->n_puts; i++) {
+		goes_on = !state_slice_is_over(s) && note_put(s, cmd, w->puts[i]);
+	}
+	return goes_on;
+}
+
 static bool note_command(struct state *s, const Wire__Command *cmd)
 {
 	switch ((int)cmd->op_case) {
@@ -246,6 +279,8 @@ static bool note_command(struct state *s, const Wire__Command *cmd)
 			value_child(s, cmd->value_remove->dir, name_of(cmd->value_remove->name)));
 	case WIRE__COMMAND__OP_VALUE_RENAME:
 		return note_rename(s, cmd->value_rename);
+	case WIRE__COMMAND__OP_VALUE_COMMIT:
+		return note_commit(s, cmd);
 	default:
 		return true;
 	}

@@ -5,6 +5,7 @@
 
 #include "core/state/history/internal.h"
 #include "core/state/plant.h"
+#include "core/state/values/stage.h"
 
 static struct core_name name_of(const ProtobufCBinaryData *name)
 {
@@ -23,23 +24,37 @@ static struct core_cache_attr attr_of(const struct state *s, const Wire__ValueAt
 	return attr;
 }
 
-static void tell(const struct state *s, const struct value *name, bool gone)
+void value_tell(const struct state *s, const struct value *name, bool gone)
 {
 	if (s->hooks.value_changed != NULL && name->rare->hidden == 0) {
 		s->hooks.value_changed(s->hooks.ctx, name, gone);
 	}
 }
 
-static void announce(const struct state *s, struct value_change change)
+void value_announce(const struct state *s, struct value_change change)
 {
 	change.session = s->value_session;
 	NOTIFY(s->hooks, value_announced, &change);
 }
 
+/* Get a value or directory of the tree; NULL: there is none, or it is staged. */
+static struct value *find(const struct state *s, uint64_t file)
+{
+	struct value *v = value_find(s, file);
+
+	return v != NULL && !value_is_staged(v) ? v : NULL;
+}
+
+/* The same by name. */
+static struct value *child(const struct state *s, uint64_t dir, const ProtobufCBinaryData *name)
+{
+	return find(s, dir) != NULL ? value_child(s, dir, name_of(name)) : NULL;
+}
+
 /* Get the directory with this number. */
 static enum status dir_of(const struct state *s, uint64_t file, struct value **ret_dir)
 {
-	*ret_dir = value_find(s, file);
+	*ret_dir = find(s, file);
 	if (*ret_dir == NULL) {
 		return ST_NOT_FOUND;
 	}
@@ -54,8 +69,7 @@ static void advance_ctime(const struct state *s, struct value *v)
 	}
 }
 
-/* Call when a name in `dir` is added, changed or removed. */
-static void dir_changed(struct state *s, struct value *dir)
+void value_dir_changed(struct state *s, struct value *dir)
 {
 	s->work += value_work(dir);
 	value_touch(s, dir);
@@ -65,8 +79,7 @@ static void dir_changed(struct state *s, struct value *dir)
 	advance_ctime(s, dir);
 }
 
-/* Call when `name` is added, moved or removed: advances the ctime of its value. */
-static void name_changed(struct state *s, struct value *name)
+void value_name_changed(struct state *s, struct value *name)
 {
 	struct value *v = value_behind(s, name);
 
@@ -80,6 +93,24 @@ static void named_anew(struct state *s, struct value *v)
 {
 	value_touch(s, v);
 	v->version = MAX(v->version, s->index << VALUE_VERSION_SHIFT);
+}
+
+void value_renew(struct state *s, struct value *v, const Wire__ValueAttr *w)
+{
+	const struct core_cache_attr given = attr_of(s, w);
+
+	v->version = v->revision = s->index << VALUE_VERSION_SHIFT;
+	v->changed = s->index;
+	v->changed_unix_ms = steady_ms(s);
+	value_set_attr(s, v,
+		(struct core_cache_attr){.mode = given.mode,
+			.uid = given.uid,
+			.gid = given.gid,
+			.mtime_ns = s->unix_ms * 1000000,
+			.ttl_ms = given.ttl_ms,
+			.ctime_ns = s->unix_ms * 1000000,
+			.generation = v->directory ? 0 : v->version,
+			.run = given.run});
 }
 
 /* --- made, removed, renamed ----------------------------------------------------------------- */
@@ -123,7 +154,7 @@ static enum status create(
 	if (is_full(s, cmd->quota)) {
 		return ST_NO_SPACE;
 	}
-	dir_changed(s, dir);
+	value_dir_changed(s, dir);
 	v = value_new(s, s->index, cmd->directory);
 	v->version = v->revision = s->index << VALUE_VERSION_SHIFT;
 	v->written = v->changed = s->index;
@@ -135,15 +166,15 @@ static enum status create(
 	} else if (cmd->hidden && !cmd->directory) {
 		value_hide(s, v, of->id);
 	}
-	tell(s, v, false);
-	announce(s, (struct value_change){.kind = CORE_CHANGE_MADE, .at = v});
+	value_tell(s, v, false);
+	value_announce(s, (struct value_change){.kind = CORE_CHANGE_MADE, .at = v});
 	*ret_file = v->file;
 	return ST_OK;
 }
 
 static enum status link_value(struct state *s, const Wire__ValueLink *cmd, uint64_t *ret_file)
 {
-	struct value *v = value_find(s, cmd->file);
+	struct value *v = find(s, cmd->file);
 	struct value *dir, *further;
 	enum status st = dir_of(s, cmd->dir, &dir);
 
@@ -159,15 +190,15 @@ static enum status link_value(struct state *s, const Wire__ValueLink *cmd, uint6
 	if (is_full(s, cmd->quota)) {
 		return ST_NO_SPACE;
 	}
-	dir_changed(s, dir);
+	value_dir_changed(s, dir);
 	named_anew(s, v);
 	value_advance_ctime(&v->ctime_ns, s->unix_ms);
 	value_show(s, v);
 	further = value_new_further(s, s->index, v->file);
 	value_add_further(v, further);
 	value_link(s, further, dir, name_of(&cmd->name), s->index);
-	tell(s, further, false);
-	announce(s, (struct value_change){.kind = CORE_CHANGE_MADE, .at = further});
+	value_tell(s, further, false);
+	value_announce(s, (struct value_change){.kind = CORE_CHANGE_MADE, .at = further});
 	*ret_file = v->file;
 	return ST_OK;
 }
@@ -190,9 +221,18 @@ static bool has_expired(const struct state *s, const struct value *v)
 	       steady_ms(s) - v->changed_unix_ms >= value_ttl_ms(v);
 }
 
+void value_take_away(struct state *s, struct value *name)
+{
+	value_dir_changed(s, name->dir);
+	value_name_changed(s, name);
+	value_tell(s, name, true);
+	value_announce(s, (struct value_change){.kind = CORE_CHANGE_REMOVED, .at = name});
+	value_remove_name(s, name);
+}
+
 static enum status remove_value(struct state *s, const Wire__ValueRemove *cmd, uint64_t *ret_file)
 {
-	struct value *v = value_child(s, cmd->dir, name_of(&cmd->name));
+	struct value *v = child(s, cmd->dir, &cmd->name);
 	enum status st = v != NULL ? removal_refusal(v, cmd->directory) : ST_NOT_FOUND;
 
 	if (st != ST_OK) {
@@ -202,11 +242,7 @@ static enum status remove_value(struct state *s, const Wire__ValueRemove *cmd, u
 		return ST_STALE;
 	}
 	*ret_file = v->rare->names == 0 && v->rare->further == NULL ? v->file : 0;
-	dir_changed(s, v->dir);
-	name_changed(s, v);
-	tell(s, v, true);
-	announce(s, (struct value_change){.kind = CORE_CHANGE_REMOVED, .at = v});
-	value_remove_name(s, v);
+	value_take_away(s, v);
 	return ST_OK;
 }
 
@@ -221,23 +257,23 @@ static bool is_within(const struct value *v, const struct value *dir)
 /* Swap the names of two values. Neither is inside the other. */
 static void exchange(struct state *s, struct value *a, struct value *b)
 {
-	announce(s, (struct value_change){.kind = CORE_CHANGE_EXCHANGED, .at = a, .to = b});
-	dir_changed(s, a->dir);
-	dir_changed(s, b->dir);
+	value_announce(s, (struct value_change){.kind = CORE_CHANGE_EXCHANGED, .at = a, .to = b});
+	value_dir_changed(s, a->dir);
+	value_dir_changed(s, b->dir);
 	value_touch(s, a);
 	value_touch(s, b);
 	named_anew(s, value_behind(s, a));
 	named_anew(s, value_behind(s, b));
-	name_changed(s, a);
-	name_changed(s, b);
+	value_name_changed(s, a);
+	value_name_changed(s, b);
 	value_swap(s, a, b);
-	tell(s, a, false);
-	tell(s, b, false);
+	value_tell(s, a, false);
+	value_tell(s, b, false);
 }
 
 static enum status rename_value(struct state *s, const Wire__ValueRename *cmd, uint64_t *ret_file)
 {
-	struct value *v = value_child(s, cmd->from_dir, name_of(&cmd->from));
+	struct value *v = child(s, cmd->from_dir, &cmd->from);
 	struct value *old = value_child(s, cmd->to_dir, name_of(&cmd->to));
 	struct value *dir;
 	enum status st = dir_of(s, cmd->to_dir, &dir);
@@ -269,52 +305,54 @@ static enum status rename_value(struct state *s, const Wire__ValueRename *cmd, u
 	if (st != ST_OK) {
 		return st;
 	}
-	announce(s, (struct value_change){.kind = CORE_CHANGE_RENAMED,
-			    .at = v,
-			    .to = old,
-			    .to_dir = dir->file,
-			    .to_name = name_of(&cmd->to)});
+	value_announce(s, (struct value_change){.kind = CORE_CHANGE_RENAMED,
+				  .at = v,
+				  .to = old,
+				  .to_dir = dir->file,
+				  .to_name = name_of(&cmd->to)});
 	if (old != NULL) {
-		name_changed(s, old);
+		value_name_changed(s, old);
 		value_remove_name(s, old);
 	}
-	name_changed(s, v);
-	dir_changed(s, v->dir);
-	dir_changed(s, dir);
+	value_name_changed(s, v);
+	value_dir_changed(s, v->dir);
+	value_dir_changed(s, dir);
 	value_touch(s, v);
-	tell(s, v, true);
+	value_tell(s, v, true);
 	value_unlink(s, v);
 	value_link(s, v, dir, name_of(&cmd->to), s->index);
 	if (v->rare->names != 0) {
 		named_anew(s, value_behind(s, v)); /* else `place` raises the version */
 	}
-	tell(s, v, false);
+	value_tell(s, v, false);
 	return ST_OK;
+}
+
+void value_set_dir_attr(struct state *s, struct value *dir, const Wire__ValueSetAttr *cmd)
+{
+	const struct core_cache_attr to = attr_of(s, cmd->attr);
+	struct core_cache_attr attr = value_attr(dir);
+
+	value_touch(s, dir);
+	dir->own_rare->same_ms = (cmd->set & CORE_CACHE_SET_MTIME) != 0 ? 0 : dir->rare->same_ms;
+	core_cache_attr_set(&attr, cmd->set, &to);
+	attr.ctime_ns = MAX(attr.ctime_ns, to.ctime_ns);
+	value_set_attr(s, dir, attr);
+	advance_ctime(s, dir);
+	dir->changed = s->index;
+	value_announce(s, (struct value_change){.kind = CORE_CHANGE_ATTRIBUTES, .at = dir});
 }
 
 /* Set the attributes of a directory. Those of a value are set by ValueWrite. */
 static enum status set_attr(struct state *s, const Wire__ValueSetAttr *cmd)
 {
-	struct value *v = value_find(s, cmd->file);
-	const struct core_cache_attr to = attr_of(s, cmd->attr);
-	struct core_cache_attr attr;
+	struct value *dir;
+	const enum status st = dir_of(s, cmd->file, &dir);
 
-	if (v == NULL) {
-		return ST_NOT_FOUND;
+	if (st == ST_OK) {
+		value_set_dir_attr(s, dir, cmd);
 	}
-	if (!v->directory) {
-		return ST_NOT_DIR;
-	}
-	value_touch(s, v);
-	v->own_rare->same_ms = (cmd->set & CORE_CACHE_SET_MTIME) != 0 ? 0 : v->rare->same_ms;
-	attr = value_attr(v);
-	core_cache_attr_set(&attr, cmd->set, &to);
-	attr.ctime_ns = MAX(attr.ctime_ns, to.ctime_ns);
-	value_set_attr(s, v, attr);
-	advance_ctime(s, v);
-	v->changed = s->index;
-	announce(s, (struct value_change){.kind = CORE_CHANGE_ATTRIBUTES, .at = v});
-	return ST_OK;
+	return st;
 }
 
 /* --- written -------------------------------------------------------------------------------- */
@@ -395,15 +433,15 @@ static void take_data(
 		value_show(s, v);
 	}
 	if (changed) {
-		tell(s, v, false);
-		announce(s, (struct value_change){.kind = kind, .at = v});
+		value_tell(s, v, false);
+		value_announce(s, (struct value_change){.kind = kind, .at = v});
 		for (const struct value *name = v->rare->further; name != NULL;
 			name = name->rare->further_next) {
-			announce(s, (struct value_change){.kind = kind, .at = name});
+			value_announce(s, (struct value_change){.kind = kind, .at = name});
 		}
 	}
 	if (!changed || was.mode != v->mode || was.uid != v->uid || was.gid != v->gid) {
-		announce(s, (struct value_change){.kind = CORE_CHANGE_ATTRIBUTES, .at = v});
+		value_announce(s, (struct value_change){.kind = CORE_CHANGE_ATTRIBUTES, .at = v});
 	}
 }
 
@@ -450,7 +488,7 @@ static void write_draft(struct state *s, const struct session *of, struct value 
 static enum status write_value(struct state *s, const struct session *of,
 	const Wire__ValueWrite *cmd, const struct stored_thing *thing, bool *ret_taken)
 {
-	struct value *v = value_find(s, cmd->file);
+	struct value *v = find(s, cmd->file);
 
 	if (v == NULL || v->rare->names != 0) {
 		return ST_NOT_FOUND;
@@ -491,6 +529,24 @@ static enum status write_command(
 	return st;
 }
 
+/* The format keeps older releases from a snapshot with staged values. */
+static enum status carry_out_for_commit(
+	struct state *s, const struct session *of, const Wire__Command *cmd, uint64_t *ret_result)
+{
+	if (cmd->format < WIRE_FORMAT_COMMITS && !s->thin) {
+		return ST_TOO_OLD;
+	}
+	if (cmd->op_case == WIRE__COMMAND__OP_VALUE_STAGE) {
+		return stage_apply(s, of, cmd, ret_result);
+	}
+	if (cmd->op_case == WIRE__COMMAND__OP_VALUE_COMMIT) {
+		return commit_apply(s, of, cmd->value_commit, ret_result);
+	}
+	ASSERT(cmd->op_case == WIRE__COMMAND__OP_VALUE_UNSTAGE);
+	*ret_result = stage_discard(s, of, cmd->value_unstage->stage);
+	return ST_OK;
+}
+
 static enum status carry_out(
 	struct state *s, const struct session *of, const Wire__Command *cmd, uint64_t *ret_file)
 {
@@ -509,8 +565,10 @@ static enum status carry_out(
 	if (cmd->op_case == WIRE__COMMAND__OP_VALUE_LINK) {
 		return link_value(s, cmd->value_link, ret_file);
 	}
-	ASSERT(cmd->op_case == WIRE__COMMAND__OP_VALUE_SET_ATTR);
-	return set_attr(s, cmd->value_set_attr);
+	if (cmd->op_case == WIRE__COMMAND__OP_VALUE_SET_ATTR) {
+		return set_attr(s, cmd->value_set_attr);
+	}
+	return carry_out_for_commit(s, of, cmd, ret_file);
 }
 
 enum status value_apply(
@@ -531,6 +589,7 @@ void values_drop_session(struct state *s, const struct session *of)
 	struct value *v, *next;
 
 	s->value_session = of->id;
+	stages_drop_session(s, of);
 	for (v = s->loose; v != NULL; v = next) {
 		next = v->rare->loose_next;
 		if (v->rare->draft != NULL && v->rare->draft_of == of->id) {
@@ -538,8 +597,9 @@ void values_drop_session(struct state *s, const struct session *of)
 			value_drop_draft(s, v);
 		}
 		if (v->rare->hidden == of->id) {
-			dir_changed(s, v->dir);
-			announce(s, (struct value_change){.kind = CORE_CHANGE_REMOVED, .at = v});
+			value_dir_changed(s, v->dir);
+			value_announce(
+				s, (struct value_change){.kind = CORE_CHANGE_REMOVED, .at = v});
 			value_remove(s, v);
 		}
 	}

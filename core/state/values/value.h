@@ -26,7 +26,7 @@
  *
  * Always true (state_check() asserts it):
  *   - every value but the root has a directory, and a valid name that is unique there;
- *   - the path up from each value ends at the root;
+ *   - the path up from each value ends at the root, or in the stage (stage.h);
  *   - hidden values and drafts belong to a live session, and are on the state's list `loose`;
  *   - a further name belongs to a value that is no directory, is on that value's list, and has no
  *     bytes;
@@ -94,6 +94,7 @@ struct value_rare {
 	uint32_t same_ms;
 	struct value *children; /* utlist by place */
 	size_t n_children;
+	uint64_t names_hash;       /* the sum of the hashes of their keys */
 	struct tally *child_names; /* the children once more */
 	struct value *listed;      /* borrowed: the child that a listing returned last, or NULL */
 	/* These let a walk up from many names visit each directory once. Not part of the state. */
@@ -179,6 +180,12 @@ static inline const struct value *value_next_below(const struct value *top, cons
 		v = v->dir;
 	}
 	return v != top ? v->dir_next : NULL;
+}
+
+/* The name before this one in its directory; NULL: there is none. */
+static inline struct value *value_before(const struct value *v)
+{
+	return v != v->dir->rare->children ? v->dir_prev : NULL;
 }
 
 #define VALUE_KEY_DIR_BYTES 8u

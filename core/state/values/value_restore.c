@@ -8,6 +8,8 @@
 
 #include <errno.h>
 
+#include "core/state/values/stage.h"
+
 static bool name_fits(const struct state *s, const Wire__SnapValue *w)
 {
 	struct core_name name = {w->name.data, w->name.len};
@@ -15,7 +17,8 @@ static bool name_fits(const struct state *s, const Wire__SnapValue *w)
 	if (w->file == CORE_CACHE_ROOT) {
 		return w->dir == 0 && w->directory && name.len == 0;
 	}
-	return w->dir != 0 && w->place != 0 && w->place <= s->index && value_name_is_valid(name) &&
+	return w->place != 0 && w->place <= s->index &&
+	       (w->dir != 0 ? value_name_is_valid(name) : stage_name_is_valid(s, name)) &&
 	       value_find(s, w->file) == NULL;
 }
 
@@ -79,7 +82,7 @@ int value_restore(struct state *s, const Wire__SnapValue *w)
 	v->revision = w->revision;
 	v->written = s->index;
 	v->changed = w->changed != 0 || v->mtime_ns == 0 ? w->changed : s->index;
-	if (w->dir != 0) {
+	if (w->file != CORE_CACHE_ROOT) {
 		v->place = w->place;
 		v->key = xmalloc(VALUE_KEY_DIR_BYTES + w->name.len);
 		v->key_len = (uint16_t)value_key(
@@ -153,7 +156,7 @@ static bool link_up(struct state *s, struct value *v)
 	for (unsigned i = 0; i < VALUE_KEY_DIR_BYTES; i++) {
 		file |= (uint64_t)v->key[i] << (8 * i);
 	}
-	dir = value_find(s, file);
+	dir = file != 0 ? value_find(s, file) : s->stage;
 	other = value_child(s, file, value_name(v));
 	if (dir == NULL || !dir->directory || other != NULL) {
 		return false;
@@ -162,6 +165,7 @@ static bool link_up(struct state *s, struct value *v)
 	value_index_add(&s->values_by_name, v);
 	DL_APPEND2(dir->own_rare->children, v, dir_prev, dir_next);
 	dir->own_rare->n_children++;
+	dir->own_rare->names_hash += XXH3_64bits(v->key, v->key_len);
 	return true;
 }
 
@@ -203,6 +207,18 @@ static size_t tally_tree(struct value *root)
 	}
 }
 
+/* Has each staged value only what ValueStage can give it? */
+static bool stage_is_plain(const struct value *stage)
+{
+	const struct value *v = value_next_below(stage, stage);
+
+	while (v != NULL && v->place == v->file && v->rare->names == 0 &&
+		v->rare->further == NULL && v->rare->hidden == 0 && v->rare->draft == NULL) {
+		v = value_next_below(stage, v);
+	}
+	return v == NULL;
+}
+
 bool value_restore_tree(struct state *s)
 {
 	struct value *v;
@@ -229,5 +245,7 @@ bool value_restore_tree(struct state *s)
 			}
 		}
 	}
-	return tally_tree(s->values) == s->n_values; /* else some values form a cycle */
+	/* The stage is no value. If the count is lower, some values form a cycle. */
+	return tally_tree(s->values) + tally_tree(s->stage) - 1 == s->n_values &&
+	       stage_is_plain(s->stage);
 }

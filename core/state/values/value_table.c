@@ -127,6 +127,17 @@ struct value *value_new(struct state *s, uint64_t file, bool directory)
 	return v;
 }
 
+void value_table_init(struct state *s)
+{
+	s->values_by_file.kind = VALUES_BY_FILE;
+	s->values_by_name.kind = VALUES_BY_NAME;
+	(void)value_new(s, CORE_CACHE_ROOT, true); /* on the state's lists */
+	s->value_bytes = 0;                        /* the root does not count */
+	s->stage = xmalloc(sizeof *s->stage);
+	*s->stage = (struct value){.directory = true, .rare = &value_no_rare};
+	value_own_rare(s->stage);
+}
+
 struct value *value_behind(const struct state *s, struct value *v)
 {
 	return v != NULL && v->rare->names != 0 ? value_find(s, v->rare->names) : v;
@@ -153,13 +164,21 @@ struct value *value_new_further(struct state *s, uint64_t number, uint64_t of)
 void value_link(
 	struct state *s, struct value *v, struct value *dir, struct core_name name, uint64_t place)
 {
+	value_link_after(s, v, dir, name, place,
+		dir->rare->children != NULL ? dir->rare->children->dir_prev : NULL);
+}
+
+void value_link_after(struct state *s, struct value *v, struct value *dir, struct core_name name,
+	uint64_t place, struct value *before)
+{
 	v->key = xmalloc(VALUE_KEY_DIR_BYTES + name.len);
 	v->key_len = (uint16_t)value_key(dir->file, name, v->key);
 	v->dir = dir;
 	v->place = place;
 	value_index_add(&s->values_by_name, v);
-	DL_APPEND2(dir->own_rare->children, v, dir_prev, dir_next);
+	DL_APPEND_ELEM2(dir->own_rare->children, before, v, dir_prev, dir_next);
 	dir->own_rare->n_children++;
+	dir->own_rare->names_hash += XXH3_64bits(v->key, v->key_len);
 	enter_tally(v);
 }
 
@@ -169,10 +188,11 @@ void value_unlink(struct state *s, struct value *v)
 
 	value_index_remove(&s->values_by_name, v);
 	if (dir->rare->listed == v) { /* the listing goes on after the previous name */
-		dir->own_rare->listed = v == dir->rare->children ? NULL : v->dir_prev;
+		dir->own_rare->listed = value_before(v);
 	}
 	DL_DELETE2(dir->own_rare->children, v, dir_prev, dir_next);
 	dir->own_rare->n_children--;
+	dir->own_rare->names_hash -= XXH3_64bits(v->key, v->key_len);
 	leave_tally(v);
 	v->dir = NULL;
 	free(v->key);
@@ -281,6 +301,11 @@ void value_set_data(struct state *s, struct value *v, struct core_data *data)
 	charge(s, v, (int64_t)core_data_size(data) - (int64_t)core_data_size(was));
 	v->data = data;
 	leave_data(s, v, was, STORED_LEFT);
+}
+
+void value_grown(struct state *s, struct value *v, uint64_t bytes)
+{
+	charge(s, v, (int64_t)bytes);
 }
 
 void core_cache_attr_set(
@@ -447,11 +472,16 @@ static void value_free(struct value *v)
 
 void value_remove(struct state *s, struct value *v)
 {
-	ASSERT(v->rare->n_children == 0);
-	ASSERT(v->rare->further == NULL);
 	if (s->hooks.value_gone != NULL && v->data != NULL) {
 		s->hooks.value_gone(s->hooks.ctx, v);
 	}
+	value_discard(s, v);
+}
+
+void value_discard(struct state *s, struct value *v)
+{
+	ASSERT(v->rare->n_children == 0);
+	ASSERT(v->rare->further == NULL);
 	value_touch(s, v);
 	value_drop_draft(s, v);
 	if (v->data != NULL) {
@@ -478,7 +508,7 @@ void value_remove(struct state *s, struct value *v)
 	value_free(v);
 }
 
-void value_remove_name(struct state *s, struct value *v)
+struct value *value_give_up_name(struct state *s, struct value *v)
 {
 	struct value *of = value_behind(s, v);
 
@@ -495,13 +525,21 @@ void value_remove_name(struct state *s, struct value *v)
 		of->own_rare->n_further--;
 		value_trim_rare(of);
 	}
-	value_remove(s, v);
+	return v;
+}
+
+void value_remove_name(struct state *s, struct value *v)
+{
+	value_remove(s, value_give_up_name(s, v));
 }
 
 bool value_table_free_some(struct state *s, size_t values)
 {
 	value_index_clear(&s->values_by_file);
 	value_index_clear(&s->values_by_name);
+	if (s->stage != NULL) {
+		value_free(TAKE(s->stage));
+	}
 	for (; s->values != NULL && values > 0; values--) {
 		struct value *v = s->values;
 
