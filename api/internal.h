@@ -9,6 +9,7 @@
 #include "api/api.h"
 #include "include/coordfs/author.h"
 #include "include/coordfs/cache.h"
+#include "include/coordfs/commit.h"
 #include "include/coordfs/due.h"
 #include "api/fields/rules.h"
 #include "daemon/disk/changes.h"
@@ -27,6 +28,7 @@
 #define API_NOBODY 65534u                    /* the user nobody, and the group nogroup */
 
 struct api_client;
+struct api_commit;
 struct api_job;
 struct api_orphans;
 struct api_feed;
@@ -89,6 +91,7 @@ struct api {
 	struct api_job *jobs;         /* owned, by message */
 	struct api_push *pushes;      /* owned, by queue and id */
 	struct pushed *pushed;        /* owned; NULL: the file could not be opened */
+	struct api_commit *commits;   /* owned, by id: those that come in parts */
 	struct api_feed *feed;        /* owned; NULL: no readers */
 	struct api_share *shares;     /* owned, by name */
 	uint64_t shared[API_LIMITS_]; /* their sum */
@@ -455,6 +458,13 @@ api_handler api_cache_release;
 struct core_maker held_maker(struct api *a, struct http_request *r, const struct fields *f);
 /* Its "ttl", within the limits of the caller's token. */
 uint64_t held_lease_ms(struct api *a, struct http_request *r, const struct fields *f);
+
+/* --- commits (commit.c) ------------------------------------------------------------------ */
+
+api_handler api_cache_commit;
+/* The caller, without `may`. */
+struct core_commit_user api_commit_user(const struct api *a, const struct http_request *r);
+void api_commits_close(struct api *a);
 
 /* --- answers to reads (readout.c) -------------------------------------------------------- */
 

@@ -50,6 +50,8 @@ api_sources = api_readers + files(
   'history/changes.c',
   'history/past.c',
   'history/request.c',
+  'values/commit.c',
+  'values/commit_body.c',
   'values/held.c',
   'values/lease_values.c',
   'values/list.c',

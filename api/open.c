@@ -257,6 +257,7 @@ void api_close(struct api *a, void (*closed)(void *ctx), void *ctx)
 	api_locks_close(a);
 	api_leases_close(a);
 	api_queues_close(a);
+	api_commits_close(a);
 	api_shares_close(a);
 	api_pushes_close(a);
 	core_set_bearers(a->o.core, NULL, 0);

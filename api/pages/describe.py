@@ -13,6 +13,7 @@ Json = dict[str, Any]
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
 UNLIMITED = 2**64 - 1
+NESTED = "/cache/commit"  # the table has no objects, so its schema is written by hand
 SCALARS = "A boolean, or a number with at most 15 digits before its point (rounded to a double), is kept as its text"
 
 
@@ -83,6 +84,8 @@ def with_schemas(text: str, routes: list[Json]) -> str:
     paths = json.loads(text)["paths"]
     for route in routes:
         operation = paths.get(route["path"], {}).get(route["method"].lower())
+        if route["path"] == NESTED:
+            continue
         if operation is None or ("requestBody" in operation) != bool(route["fields"]):
             sys.exit(f"openapi.json: describe {route['method']} {route['path']}, with a requestBody if it has fields")
         if route["fields"]:

@@ -63,7 +63,8 @@ struct survey {
 	struct json json;
 	uint64_t total;
 	uint64_t hash;
-	uint64_t cost; /* in this turn */
+	uint64_t names; /* of the listed directory, when the pass began */
+	uint64_t cost;  /* in this turn */
 	struct level {
 		uint64_t dir;
 		uint64_t cursor;
@@ -137,6 +138,8 @@ static void add_details(struct survey *s, uint64_t file)
 	json_u64(&s->json, "changed", info.attr.mtime_ns / 1000000);
 	if (!info.directory) {
 		json_u64(&s->json, "size", info.size);
+	} else {
+		api_json_id(&s->json, "names", info.names);
 	}
 	if (info.attr.ttl_ms != 0) {
 		json_seconds(&s->json, "ttl", info.attr.ttl_ms);
@@ -312,6 +315,7 @@ static void add_own_access(const struct listing *l, uint64_t dir, struct json *j
 	if (l->details && dir != CORE_CACHE_ROOT &&
 		core_cache_info(l->api->o.core, dir, &info) == ST_OK) {
 		json_string(j, "access", api_access_of(&info.attr).text);
+		api_json_id(j, "names", l->survey->names);
 	}
 }
 
@@ -353,10 +357,14 @@ static void on_changed_meanwhile(void *arg, enum status st, uint64_t index)
 static bool begin_survey(struct listing *l)
 {
 	struct survey *s = l->survey = xmalloc(sizeof *s);
+	struct core_cache_info info;
 
 	*s = (struct survey){.listing = l};
 	l->has_changed = false;
 	l->dir = find_dir(l, &s->path);
+	if (l->dir != 0 && core_cache_info(l->api->o.core, l->dir, &info) == ST_OK) {
+		s->names = info.names;
+	}
 	begin_entries(s);
 	begin_pass(s, &(struct cursor){.dir = l->dir});
 	return l->dir != 0;

@@ -1,5 +1,5 @@
 /*
- * replace.c - the steps of a replacement: each callback begins the next one.
+ * replace.c - a replacement: as a commit, or in steps of which each callback begins the next one.
  */
 #include "api/values/replace.h"
 
@@ -10,6 +10,52 @@
 #include "daemon/server/start.h"
 
 #define SUFFIX_BYTES 18u /* a dot, 16 digits, and a tilde, which many programs skip */
+
+/* --- as a commit ---------------------------------------------------------------------------- */
+
+/* core_commit_user.may */
+static bool may(void *arg, const struct core_cache_attr *attr, uint32_t right)
+{
+	const struct replacement *r = arg;
+
+	return r->user.may(r->arg, attr, right);
+}
+
+/* core_commit_fn. After a miss, a lost session or the arrival of an older machine, the caller looks
+ * again. */
+static void on_committed(void *arg, const struct core_commit_result *result)
+{
+	struct replacement *r = arg;
+	const enum status st = result->status;
+	const uint64_t version = st == ST_OK ? core_commit_version(r->commit, 0) : 0;
+
+	core_commit_free(TAKE(r->commit));
+	r->done(r->arg, st == ST_DENIED || st == ST_LOST || st == ST_TOO_OLD ? ST_STALE : st,
+		version);
+}
+
+static void begin_commit(struct replacement *r)
+{
+	const size_t len = core_data_size(r->write.data);
+	CLEANUP(freep) void *bytes = xmalloc(len);
+	struct core_commit_user user = r->user;
+
+	user.may = may;
+	r->commit = core_commit_new(r->core, &user);
+	core_commit_require(r->commit, &(struct core_commit_condition){.key = r->key,
+					       .has_version = r->write.if_version != 0,
+					       .version = r->write.if_version,
+					       .is_like = true,
+					       .like = r->old});
+	core_commit_write(r->commit, &(struct core_commit_write){.key = r->key,
+					     .bytes = bytes,
+					     .len = core_data_read(r->write.data, 0, bytes, len),
+					     .set = r->write.set,
+					     .attr = r->write.attr});
+	core_commit_run(r->commit, on_committed, r);
+}
+
+/* --- in steps ------------------------------------------------------------------------------- */
 
 static struct core_name temporary_name(const struct replacement *r)
 {
@@ -130,10 +176,16 @@ static void on_wanted(void *arg, enum status st, uint64_t file)
 	r->op = core_cache_create(r->core, &create, on_writable, r);
 }
 
+/* --- either --------------------------------------------------------------------------------- */
+
 void replace_begin(struct replacement *r)
 {
 	CORE_ACT_AS(r->core, &r->author); /* callers take turns at a costly value */
 
+	if (core_commit_is_possible(r->core)) {
+		begin_commit(r);
+		return;
+	}
 	choose_temporary_name(r);
 	r->op = core_cache_want(r->core, r->dir, r->name, true, on_wanted, r);
 	core_cache_without_bytes(r->op);
@@ -141,6 +193,7 @@ void replace_begin(struct replacement *r)
 
 void replace_cancel(struct replacement *r)
 {
+	core_commit_free(TAKE(r->commit));
 	if (r->op != NULL) {
 		core_cache_forget(r->core, TAKE(r->op));
 		remove_temporary(r);

@@ -473,6 +473,12 @@ static void write_value(struct value_op *v, uint64_t dir, struct core_name name,
 	}
 }
 
+/* core_commit_user.may */
+static bool allows(void *arg, const struct core_cache_attr *attr, uint32_t right)
+{
+	return is_allowed(arg, attr, right);
+}
+
 /* replace_fn */
 static void on_replaced(void *arg, enum status st, uint64_t version)
 {
@@ -510,6 +516,8 @@ static void replace_value(
 	}
 	v->replacement = (struct replacement){.core = v->api->o.core,
 		.author = v->author,
+		.user = api_commit_user(v->api, v->request),
+		.key = {v->key, v->key_len},
 		.dir = dir,
 		.name = name,
 		.old = old->attr,
@@ -522,6 +530,7 @@ static void replace_value(
 				.mode = v->mode}},
 		.done = on_replaced,
 		.arg = v};
+	v->replacement.user.may = allows;
 	replace_begin(&v->replacement);
 }
 

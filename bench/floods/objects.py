@@ -23,6 +23,9 @@ LEVELS = 1_985  # of a key of 4,000 bytes
 VALUE_BYTES = 256 << 20
 MESSAGE_BYTES = 960 << 10
 MESSAGES = 16_384  # in one push
+CHANGES = 1_024  # of one commit
+DEEP_CHANGES = 64  # at the greatest depth
+PART = 4_096  # entries of one request of a commit
 RANGES = 8_192
 BACKLOG = 1 << 21  # a queue has no limit but the disk
 

@@ -14,7 +14,7 @@ from typing import Any
 
 from idle import HOUR_S, SOURCE
 
-from floods.objects import DEEP, MESSAGE_BYTES, MESSAGES, request_text
+from floods.objects import CHANGES, DEEP, DEEP_CHANGES, MESSAGE_BYTES, MESSAGES, PART, request_text
 
 # Fields that name an object, with its label.
 NAMING: dict[str, dict[str, str]] = {
@@ -39,7 +39,7 @@ LEFT_OUT = set("""
 
 # These replace or remove an object, so they come last, in this order.
 LAST = (
-    "/cache/add", "/cache/write", "/cache/hold", "/cache/replace", "/cache/remove", "/lease/end",
+    "/cache/add", "/cache/write", "/cache/hold", "/cache/replace", "/cache/commit", "/cache/remove", "/lease/end",
     "/queue/purge", "/queue/delete",
 )
 
@@ -93,11 +93,33 @@ def pushes() -> Iterator[Request]:
     yield Request("/queue/push", "large", {"queue_name": "app-large", "message": message, "encoding": "base64"})
 
 
+def commits() -> Iterator[Request]:
+    """The fields of a commit are lists of objects. A refused one stages its values, and removes them again."""
+    def writes(top: str, count: int) -> list[dict[str, str]]:
+        return [{"key": f"{top}/v{i}", "value": "1"} for i in range(count)]
+
+    stale = [{"key": "app/tree", "version": "0"}]
+    bodies: dict[str, dict[str, Any]] = {
+        "few": {"write": writes("app/few", 16)},
+        "wide": {"write": writes("app/wide", CHANGES)},
+        "deep": {"write": writes(DEEP, DEEP_CHANGES)},
+        "links": {"write": [{"key": f"{DEEP}/0/v", "value": "1"}], "if": stale},
+        "large": {"write": [{"key": "app/larger", "value": "x" * 2_000_000}]},
+        "checks": {"if": [{"key": f"app/wide/none{i}", "version": "0"} for i in range(PART)]},
+        "refused": {"write": writes("app/new", PART - 1), "if": stale},
+        "parts": {"write": writes("app/new", PART - 1), "more": True},
+    }
+    return (Request("/cache/commit", label, body) for label, body in bodies.items())
+
+
 def all_requests() -> list[Request]:
     api = json.loads((SOURCE / "api/pages/openapi.json").read_text())
     requests: list[Request] = []
     table = (SOURCE / "common/routes.def").read_text()
     for method, path in re.findall(r'^ROUTE\((\w+), "([^"]+)"', table, re.MULTILINE):
+        if path == "/cache/commit":
+            requests += commits()
+            continue
         of_route = [Request(path, "", None)] if method == "GET" else list(requests_of(path, schema_of(api, path)))
         requests += pushes() if path == "/queue/push" else of_route
     return sorted(requests, key=lambda r: LAST.index(r.path) if r.path in LAST else -1)

@@ -108,6 +108,12 @@ request_cache_remove() {
 	by_admin "$event" 'key="dir"'
 }
 
+request_cache_commit() {
+	ask /cache/commit "{\"write\":[{\"key\":\"tree/sub/key\",\"value\":\"$BYTES\"}]}"
+	ask /cache/commit '{"remove":[{"key":"tree"},{"key":"tree/sub"},{"key":"tree/sub/key"}]}'
+	by_admin "$event" 'key="tree"'
+}
+
 request_history_set() {
 	ask /cache/write "{\"key\":\"kept/key\",\"value\":\"$BYTES\"}"
 	ask /history/set '{"key":"kept","keep":60,"max_entries":9}'

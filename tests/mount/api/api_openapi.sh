@@ -15,7 +15,7 @@ reports+=(/lease/status /store/status)
 pages=(/openapi.json /docs /)
 posts+=(/token/create /token/revoke /queue/bury /queue/wait /queue/remove /queue/requeue /queue/skip /queue/workers
 	/queue/show /queue/results /queue/finished /queue/purge /writable)
-posts+=(/queue/restore /cache/replace /cache/hold /cache/renew /cache/release)
+posts+=(/queue/restore /cache/replace /cache/commit /cache/hold /cache/renew /cache/release)
 posts+=(/history/set /history/changes /history/read /history/list /history/forget)
 posts+=(/cache/remove /queue/delete /lock/read /lock/write /lease/end /log/level /token/create/http /token/revoke/old)
 operators=(/backup /token/list /debug) # paths for operators, besides /members
@@ -94,6 +94,9 @@ good_requests_are_answered_as_it_says() {
 		["POST", "/cache/remove", 200, "{\"key\":\"n\"}"]
 		["POST", "/cache/remove", 404, "{\"key\":\"n\"}"]
 		["POST", "/cache/replace", 200, "{\"key\":\"a/b\",\"value\":\"x\"}"]
+		["POST", "/cache/commit", 200, "{\"write\":[{\"key\":\"a/b\",\"value\":\"x\"}]}"]
+		["POST", "/cache/commit", 200, "{\"more\":true}"]
+		["POST", "/cache/commit", 409, "{\"if\":[{\"key\":\"a\",\"names\":\"1\"}]}"]
 		["POST", "/cache/replace", 409, "{\"key\":\"a\",\"value\":\"x\"}"]
 		["POST", "/cache/add", 409, "{\"key\":\"a/b\"}"]
 		["POST", "/cache/read", 200, "{\"key\":\"a/b\"}"]
@@ -140,6 +143,7 @@ bad_requests_are_refused_as_it_says() {
 	large=$(head -c 3000 /dev/zero | tr '\0' x)
 	each POST 507 "{\"queue_name\":\"q\",\"message\":\"$large\"}" '{}' /queue/push | ask $((port + 16))
 	each POST 507 "{\"key\":\"large\",\"value\":\"$large\",\"client_id\":\"c\"}" '{}' /cache/{write,replace,hold} | ask $((port + 16))
+	each POST 507 "{\"write\":[{\"key\":\"large\",\"value\":\"$large\"}]}" '{}' /cache/commit | ask $((port + 16))
 	ln -s /etc "$(mnt 1)/cache/outside"
 	each POST 409 '{"key":"outside"}' '{}' /cache/list | ask $((port + 16))
 	rm "$(mnt 1)/cache/outside"
@@ -258,6 +262,7 @@ without_a_majority_it_is_503() {
 		["POST", "/queue/set", 503, "{\"queue_name\":\"q\",\"max_depth\":0}"]
 		["POST", "/cache/write", 503, "{\"key\":\"new\",\"value\":\"x\"}"]
 		["POST", "/cache/hold", 503, "{\"key\":\"e\",\"client_id\":\"c\",\"value\":\"x\"}"]
+		["POST", "/cache/commit", 503, "{}"]
 		["POST", "/cache/replace", 503, "{\"key\":\"new\",\"value\":\"x\"}"]
 		["POST", "/cache/add", 503, "{\"key\":\"new\"}"]
 		["POST", "/cache/list", 503, "{}"]

@@ -98,6 +98,16 @@ values_follow_their_modes() {
 	may yes ann /cache/replace '{"key":"team/roots","value":"y"}'
 	owner_is "0:4000 666" cache/team/roots
 	may no ann /cache/replace '{"key":"sticky/roots","value":"y"}' 'echo y >cache/sticky/new && mv cache/sticky/new cache/sticky/roots'
+	may yes ann /cache/commit '{"write":[{"key":"team/roots","value":"y"}]}'
+	owner_is "0:4000 666" cache/team/roots
+	may no ann /cache/commit '{"write":[{"key":"team/roots","value":"y","mode":"0600"}]}'
+	may no ann /cache/commit '{"write":[{"key":"sticky/roots","value":"y"}]}'
+	may no ann /cache/commit '{"write":[{"key":"team","type":"directory","mode":"0700"}]}' 'chmod 700 cache/team'
+	may no ann /cache/commit '{"write":[{"key":"team/given","value":"y","uid":0}]}'
+	may no ann /cache/commit '{"write":[{"key":"team/given","value":"y","mode":"4755"}]}'
+	may yes root /cache/commit '{"write":[{"key":"team/given","value":"y","uid":4002,"gid":4102,"mode":"0600"}]}'
+	owner_is "4002:4102 600" cache/team/given
+	may no ann /cache/commit '{"write":[{"key":"team/given","value":"z"}]}' 'echo z >cache/team/given'
 	chmod 644 "$v/team/roots"
 	may no ann /cache/replace '{"key":"team/roots","value":"z"}' 'echo z >cache/team/roots'
 	may yes bob /cache/write '{"key":"fixed","value":"x","mode":"0444"}'

@@ -1,0 +1,201 @@
+#!/usr/bin/env bash
+# api_commit.sh - several values in one step, over HTTP: at servers and at a client, with large values in Redis.
+
+# shellcheck source=tests/lib/cluster.sh
+. "$(dirname "$0")/../../lib/cluster.sh"
+# shellcheck source=tests/lib/api.sh
+. "$SOURCE/tests/lib/api.sh"
+# shellcheck source=tests/lib/redis.sh
+. "$SOURCE/tests/lib/redis.sh"
+
+commit() { post "$1" /cache/commit "$2"; } # MACHINE BODY
+
+done_by() { post_body "$1" /cache/commit "$2"; } # MACHINE BODY
+
+n_values() { post_body 1 /cache/list '{}' >/dev/null && jq .values "$(mnt 1)/status/cache"; }
+
+values_are() { [ "$(n_values)" = "$1" ]; } # COUNT
+
+# Checks V38.
+a_transfer_needs_the_versions_that_were_read() {
+	local first body
+	first=$(done_by 1 '{"if":[{"key":"bank/a","version":"0"}],"write":[{"key":"bank/a","value":"100"},{"key":"bank/draft","value":""}]}' |
+		jq '.versions[0].version')
+	body='{"if":[{"key":"bank/a","version":'$first'},{"key":"bank/b","version":"0"}],
+		"write":[{"key":"bank/a","value":"90"},{"key":"bank/b","value":"10"}],"remove":[{"key":"bank/draft"},{"key":"bank/none"}]}'
+	done_by c1 "$body" >"$work/done"
+	answers 409 ".error == \"stale\" and .versions == $(jq -c .versions "$work/done")" commit 2 "$body"
+	expect_equal "90 10" "$(<"$(value 3 bank/a)") $(<"$(value 3 bank/b)")" "the accounts"
+	absent "$(value 3 bank/draft)"
+	answers 200 '.versions == []' commit 3 "{\"if\":$(jq -c .versions "$work/done")}"
+	echo 91 >"$(value 2 bank/a)"
+	answers 409 '.error == "stale"' commit 3 "{\"if\":$(jq -c .versions "$work/done")}"
+}
+
+# Checks V38.
+a_commit_may_need_its_lock() {
+	local body='{"if_lock":{"lock_id":"deploy","lease_id":"job-7"},"write":[{"key":"deployed","value":"1"}]}'
+	answers 409 '.error == "not_held"' commit 1 "$body"
+	post_body 1 /lock/acquire '{"lock_id":"other","lease_id":"job-7","ttl":600}'
+	post_body 1 /lock/acquire '{"lock_id":"deploy","lease_id":"job-6","ttl":600}'
+	answers 409 '.error == "not_held"' commit 2 "$body"
+	absent "$(value 3 deployed)"
+	post_body 1 /lease/end '{"lease_id":"job-6"}'
+	post_body 1 /lock/acquire '{"lock_id":"deploy","lease_id":"job-7"}'
+	answers 200 .versions commit c1 "$body"
+	post_body 1 /lease/end '{"lease_id":"job-7"}'
+}
+
+# Checks V39.
+values_are_replaced_as_by_mv_in_one_moment() {
+	done_by 1 '{"write":[{"key":"app/a","value":"old","mode":"0640"},{"key":"app/was-file","value":""},{"key":"app/was-dir/x","value":""}]}'
+	post_body 1 /history/set '{"key":"app","keep":600}'
+	exec 5<"$(value 2 app/a)"
+	ln "$(value 2 app/a)" "$(value 2 linked)"
+	done_by 3 '{"write":[{"key":"app/a","value":"AAEC","encoding":"base64"},{"key":"app/now","type":"link","value":"a"},
+		{"key":"app","type":"directory","mode":"0750"},{"key":"app/was-file/y","value":"y"},{"key":"app/was-dir","value":"z"}],
+		"remove":[{"key":"app/was-dir"},{"key":"app/was-file"},{"key":"app/was-dir/x"}]}'
+	expect_equal "old old" "$(cat <&5) $(<"$(value 1 linked)")" "the old file"
+	expect_equal AAEC "$(base64 "$(value c1 app/now)")" "the new bytes"
+	expect_equal "750 640 y z" "$(stat -c %a "$(value 3 app)") $(stat -c %a "$(value 3 app/a)") $(<"$(value 3 app/was-file/y)") $(<"$(value 3 app/was-dir)")" "the tree"
+	answers 200 '[.changes[] | select(.key != "app/a" or .change != "attributes").time] | length == 7 and (unique | length) == 1' \
+		post 2 /history/changes '{"key":"app"}'
+}
+
+what_does_not_fit_the_tree_changes_nothing() {
+	local count names
+	done_by 1 '{"write":[{"key":"tree/file","value":"1"},{"key":"tree/dir/x","value":"1"}]}'
+	post_body 1 /cache/hold '{"key":"tree/held","client_id":"c","value":"1","ttl":600}'
+	count=$(n_values)
+	refused() { answers "$1" "$2" commit 2 "{\"write\":[{\"key\":\"tree/new\",\"value\":\"1\"}${3:+,$3}]${4:+,$4}}"; }
+	refused 409 '.error == "is_dir" and .key == "tree/dir"' '{"key":"tree/dir","value":"1"}'
+	refused 409 '.error == "not_dir" and .key == "tree/file"' '{"key":"tree/file/x","value":"1"}'
+	refused 409 '.error == "ephemeral"' '{"key":"tree/held","value":"1"}'
+	refused 409 '.error == "not_empty"' '' '"remove":[{"key":"tree/dir"}]'
+	refused 400 '.error == "bad_field"' '{"key":"tree/new","value":"2"}'
+	refused 400 '.error == "bad_field"' '{"key":"tree/d/x","value":"2"},{"key":"tree/d/x","value":"2"}'
+	refused 400 '.field == "key"' '{"key":"tree/../x","value":"2"}'
+	refused 400 '.field == "version"' '{"key":"tree/x","value":"2","version":"1"}'
+	refused 400 '.field == "else"' '' '"else":[]'
+	refused 400 '.error == "bad_json"' '{"key":"tree/x","value":{"a":"}"}}'
+	refused 400 '.error == "bad_json"' '' '"if":[{"key":"a","version":"0"}'
+	names=$(post_body 3 /cache/list '{"key":"tree/dir","details":true}' | jq .names)
+	answers 200 .versions commit 2 "{\"if\":[{\"key\":\"tree/dir\",\"names\":$names}]}"
+	mv "$(value 1 tree/dir/x)" "$(value 1 tree/dir/y)"
+	refused 409 ".error == \"stale\" and .versions[0].names != $names" '' "\"if\":[{\"key\":\"tree/dir\",\"names\":$names}]"
+	wait_until 10 values_are "$count"
+	post_body 1 /cache/release '{"key":"tree/held","client_id":"c"}'
+}
+
+many() { jq -cn --arg dir "$1" "{write: [range($2; $3) | {key: \"\(\$dir)/\(.)\", value: tostring}]} + ${4:-{\}}" >"$work/body"; } # DIR FROM TO [OBJECT]
+
+# Checks V40.
+a_step_has_a_limit_and_a_new_directory_has_none() {
+	local id
+	many wide 0 3000 '{more: true}'
+	id=$(done_by c1 "@$work/body" | jq .commit)
+	absent "$(value 1 wide)"
+	answers 409 '.error == "no_commit"' commit 2 "{\"commit\":$id}"
+	many wide 3000 6000 "{commit: $id}"
+	answers 200 '.versions | length == 3000' commit c1 "@$work/body"
+	expect_equal 6000 "$(find "$(value c1 wide)" -type f | wc -l)" "the files"
+	many wide 5000 6025
+	answers 413 '.error == "too_big"' commit 1 "@$work/body"
+	absent "$(value 2 wide/6024)"
+	many wide 5001 6025
+	answers 200 '.versions | length == 1024' commit 1 "@$work/body"
+	expect_equal 6024 "$(<"$(value 2 wide/6024)")" "the last value"
+}
+
+# piece MACHINE NUMBER [ID]: stages that MiB of $work/large, and prints the id.
+piece() {
+	dd if="$work/large" bs=1M skip="$2" count=1 status=none | base64 -w 0 |
+		jq -cR "{more: true, commit: ${3:-null}, write: [{key: \"large\", offset: ($2 * 1048576), value: ., encoding: \"base64\"}]}" >"$work/body"
+	done_by "$1" "@$work/body" | jq .commit
+}
+
+a_large_value_comes_in_pieces_and_goes_to_redis() {
+	local machine id
+	for machine in 1 c1; do
+		head -c 2500000 /dev/urandom >"$work/large"
+		id=$(piece $machine 2 "$(piece $machine 1 "$(piece $machine 0)")")
+		done_by $machine "{\"commit\":$id}"
+		cmp "$work/large" "$(value 2 large)"
+		cmp "$work/large" "$(value c1 large)"
+		wait_until 15 parts_are 611
+	done
+	rm "$(value 1 large)"
+}
+
+# Checks V40.
+an_abort_and_a_crash_leave_nothing_staged() {
+	local count id
+	head -c 100000 /dev/urandom >"$work/large"
+	count=$(n_values)
+	id=$(piece 2 0)
+	values_are $((count + 1))
+	answers 200 .done commit 2 "{\"commit\":$id,\"abort\":true}"
+	wait_until 10 values_are "$count"
+	id=$(piece 2 0)
+	mc kill 2
+	mc start 2
+	wait_until 20 values_are "$count"
+	answers 409 '.error == "no_commit"' commit 2 "{\"commit\":$id}"
+	wait_until 15 parts_are 0
+}
+
+# Checks V37. The readers go through the keys in both directions.
+readers_on_mounts_never_see_half_of_a_commit() {
+	local i machine readers=()
+	done_by 1 '{"write":[{"key":"pair/a","value":"0"},{"key":"pair/b","value":"0"}]}'
+	for machine in 2 c1; do
+		python3 - "$(value $machine pair)" <<-'PYTHON' &
+			import itertools, pathlib, sys
+			seen = 0
+			for name in itertools.cycle("ab"):
+			    now = int(pathlib.Path(sys.argv[1], name).read_text())
+			    assert now >= seen, (name, now, seen)
+			    seen = now
+			    if seen == 60:
+			        break
+		PYTHON
+		readers+=($!)
+	done
+	for i in {1..60}; do
+		done_by $((i % 2 * 2 + 1)) "{\"write\":[{\"key\":\"pair/a\",\"value\":\"$i\"},{\"key\":\"pair/b\",\"value\":\"$i\"}]}"
+	done
+	wait "${readers[0]}"
+	wait "${readers[1]}"
+}
+
+a_watcher_gets_what_mv_would_give_it() {
+	done_by 1 '{"write":[{"key":"watched/a","value":"0"},{"key":"watched/b","value":"0"}]}'
+	inotifywait -m -e moved_to,delete,create --format '%e %f' "$(value 2 watched)" >"$work/events" 2>"$work/ready" &
+	wait_until 10 grep established "$work/ready"
+	done_by 1 '{"write":[{"key":"watched/a","value":"1"},{"key":"watched/sub/c","value":"1"}],"remove":[{"key":"watched/b"}]}'
+	wait_until 10 has_lines_at_least "$work/events" 3
+	expect_equal "DELETE b,MOVED_TO a,MOVED_TO,ISDIR sub" "$(LC_ALL=C sort "$work/events" | paste -sd,)" "the events"
+}
+
+# Checks V39.
+a_replacement_makes_one_entry_and_no_other_name() {
+	done_by 1 '{"write":[{"key":"secrets/key","value":"old"}]}'
+	post_body 1 /history/set '{"key":"secrets","keep":600}'
+	answers 409 '.error == "stale"' post 2 /cache/replace '{"key":"secrets/key","value":"lost","version":"1"}'
+	answers 200 .version post 2 /cache/replace '{"key":"secrets/key","value":"new"}'
+	answers 200 '[.changes[] | [.key, .change]] == [["secrets/key", "replaced"]]' post 3 /history/changes '{"key":"secrets"}'
+}
+
+COORDFS_STORE=redis cluster_up 3
+mc up --clients 1 >"$work/up.log"
+run_cases \
+	a_transfer_needs_the_versions_that_were_read \
+	a_commit_may_need_its_lock \
+	values_are_replaced_as_by_mv_in_one_moment \
+	what_does_not_fit_the_tree_changes_nothing \
+	a_large_value_comes_in_pieces_and_goes_to_redis \
+	readers_on_mounts_never_see_half_of_a_commit \
+	a_watcher_gets_what_mv_would_give_it \
+	a_replacement_makes_one_entry_and_no_other_name \
+	a_step_has_a_limit_and_a_new_directory_has_none \
+	an_abort_and_a_crash_leave_nothing_staged
