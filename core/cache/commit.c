@@ -120,11 +120,16 @@ static void ask_ahead(struct core_commit *c)
 	}
 }
 
+/* A line that is here, and that nobody else wants, is pinned at once: the commit then leaves with
+ * its staged values. */
 static void wait_for_line(struct core_commit *c)
 {
 	ask_ahead(c);
 	c->op.change = c->pins.of[c->n_pinned].change;
 	cache_op_wait_on(c->node, &c->op, c->pins.of[c->n_pinned].key);
+	if (c->op.line->waits == &c->op && c->op.line->recall == RECALL_NOT) {
+		ops_serve(c->node, c->op.line);
+	}
 }
 
 static bool has_all(const struct commit_pins *all, const struct commit_pins *some)

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "include/coordfs/commit.h"
 #include "core/base/base.h"
 #include "tests/lib/history_model.h"
 #include "tests/sim/erasures.h"
@@ -29,6 +30,7 @@ struct historian {
 	bool is_new_link;                /* that path */
 	struct erasure *erasure;         /* the last one */
 	struct core_history_op *erasing; /* borrowed; NULL: none is under way */
+	struct core_commit *commit;      /* owned, unless its node is gone; the last one */
 	uint64_t flushed_us;             /* end of the last erasure in "dir"; 0: none */
 	/* The last question. Its answer is checked later, when the model has had all its entries.
 	 */
@@ -220,6 +222,37 @@ static void link_value(struct historian *h, const struct place *from, const stru
 	(void)core_cache_link(core_of(h), h->file, to->dir, to->name, write_value, h);
 }
 
+/* core_commit_fn */
+static void committed(void *arg, const struct core_commit_result *result)
+{
+	struct historian *h = arg;
+
+	core_commit_free(TAKE(h->commit));
+	done(h, result->status, 0);
+}
+
+/* The bytes begin with zeros, which are the number of no write. */
+static void commit(struct historian *h)
+{
+	struct rng *r = &h->sim->historians->rng;
+
+	h->commit = core_commit_new(core_of(h), &(struct core_commit_user){.privileged = true});
+	for (uint64_t n = rng_between(r, 1, 4); n > 0; n--) {
+		const struct place p = draw_place(h);
+		const uint64_t bytes[2] = {0, rng_below(r, 0777)};
+		const struct core_commit_write write = {{p.path, strlen(p.path)},
+			is_for_directory(&p) ? CORE_COMMIT_DIRECTORY : CORE_COMMIT_VALUE, bytes,
+			sizeof bytes, .set = CORE_CACHE_SET_MODE, .attr.mode = (uint32_t)bytes[1]};
+
+		if (rng_permille(r, 300)) {
+			core_commit_remove(h->commit, write.key);
+		} else {
+			core_commit_write(h->commit, &write);
+		}
+	}
+	core_commit_run(h->commit, committed, h);
+}
+
 /* No operation is cancelled, so their handles are not needed. */
 static void change(struct historian *h)
 {
@@ -387,6 +420,8 @@ static void wakes(struct sim *s, struct sim_event *e)
 		set(h, m);
 	} else if (m->n > 0 && dice < 54) {
 		erase(h, path);
+	} else if (dice >= 85 && sim_has(s, WITH_COMMITS)) {
+		commit(h);
 	} else {
 		change(h);
 	}

@@ -5,6 +5,7 @@ sim_operations = custom_target('sim_operations', output: 'operations.gen.h', dep
 sim_sources = files(
   'addresses.c',
   'bandwidth.c',
+  'bankers.c',
   'chaos.c',
   'chunkfile.c',
   'clients.c',
@@ -139,6 +140,8 @@ test('sim_uploads', sim, args: ['--with', 'mounts,queues,values,store', '--secon
 test('sim_losses', sim, args: ['--with', 'queues,losses', '--seconds', '10', '--seeds', '35-46'], suite: 'sim', timeout: 300)
 # Checks V28, V34, V35.
 test('sim_history', sim, args: ['--with', 'mounts,takeovers,history', '--seconds', '10', '--seeds', '1-8'], suite: 'sim', timeout: 300)
+# Checks V37, V38, V39, V40.
+test('sim_commits', sim, args: ['--with', 'mounts,takeovers,store,history,commits', '--seconds', '10', '--seeds', '1-6'], suite: 'sim', timeout: 300)
 
 # Runs that have once failed: the seed, the profile and the features. They stay the same when mix.c changes.
 foreach name, run : {

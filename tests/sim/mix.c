@@ -49,6 +49,7 @@ static const struct {
 	{WITH_HISTORY, "history", 150, 0},
 	{WITH_RESTORES, "restores", 200, 0},
 	{WITH_TOURS, "tours", 300, 0},
+	{WITH_COMMITS, "commits", 200, 0},
 };
 
 static const struct {
@@ -97,7 +98,7 @@ void mix_draw(struct sim_options *o)
 			o->features |= features[i].feature & ~(profiles[o->bias].bars | bars);
 		}
 	}
-	if ((o->features & WITH_HISTORY) != 0) {
+	if ((o->features & (WITH_HISTORY | WITH_COMMITS)) != 0) {
 		o->features |= WITH_VALUES;
 	}
 	if ((o->features & WITH_LOSSES) != 0) {

@@ -888,6 +888,7 @@ enum sim_feature {
 	WITH_HISTORY = 1 << 22,    /* with WITH_VALUES: the past of values (historians.h) */
 	WITH_RESTORES = 1 << 23,   /* a protected queue is restored from a backup (restorers.h) */
 	WITH_TOURS = 1 << 24,      /* users call the rarer operations (tours.h) */
+	WITH_COMMITS = 1 << 25,    /* with WITH_VALUES: several values in one step (bankers.h) */
 	WITH_END_,                 /* above the bit of each feature */
 };
 
@@ -967,6 +968,7 @@ struct sim {
 	struct jobs *jobs;             /* owned; NULL: a run without queues (jobs.h) */
 	struct values *values;         /* owned; NULL: a run without cached values (values.h) */
 	struct historians *historians; /* owned; NULL: a run without histories */
+	struct bankers *bankers;       /* owned; NULL: the run has no commits */
 	struct restorers restorers;
 	struct tours *tours;     /* owned; NULL: a run without tours */
 	struct sim_store *store; /* owned; NULL: all bytes are in the log */

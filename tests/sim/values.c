@@ -11,6 +11,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "tests/sim/bankers.h"
 #include "tests/sim/historians.h"
 
 static struct core *core_of(const struct value_user *u)
@@ -30,13 +31,13 @@ static struct core_name name_of(const struct sim *s, unsigned name)
 
 static void trace(const struct value_user *u, const char *what, uint64_t x)
 {
-	static const char *const deeds[] = {
-		"read", "write", "append", "condition", "sync", "create", "remove", "rename"};
+	static const char *const deeds[] = {"read", "write", "append", "condition", "sync",
+		"create", "remove", "rename", "commit"};
 
 	SIM_TRACE(u->sim, u->node, "value", "user=%u %s %s%s%s %s %" PRIx64, u->index,
 		deeds[u->deed], u->sim->values->truth[u->name].name,
-		u->deed == DEED_RENAME ? "->" : "",
-		u->deed == DEED_RENAME ? u->sim->values->truth[u->to].name : "", what, x);
+		u->deed >= DEED_RENAME ? "->" : "",
+		u->deed >= DEED_RENAME ? u->sim->values->truth[u->to].name : "", what, x);
 	sim_hash_u64(u->sim, (uint64_t)u->index << 32 ^ u->deed, x);
 }
 
@@ -365,6 +366,38 @@ static void make_dir(struct value_user *u)
 	u->op = core_cache_create(core_of(u), &create, made_dir, u);
 }
 
+/* core_commit_fn */
+static void committed(void *arg, const struct core_commit_result *result)
+{
+	struct value_user *u = arg;
+	const struct value *v = state_value_named(node_state(u->sim->nodes[u->node].node),
+		dir_of(u, u->name), name_of(u->sim, u->name));
+
+	u->version = result->status == ST_OK ? core_commit_version(u->commit, 0) : 0;
+	core_commit_free(TAKE(u->commit));
+	names_done(u, result->status, v != NULL ? v->file : 0);
+}
+
+static struct core_name key_of(const struct sim *s, unsigned name, char ret_text[32])
+{
+	return (struct core_name){
+		ret_text, (size_t)snprintf(ret_text, 32, "%s%s", name % 2 == 0 ? "" : "dir/",
+				  s->values->truth[name].name)};
+}
+
+static void commit(struct value_user *u)
+{
+	char key[32];
+
+	u->word = ++u->sim->values->last_word;
+	u->commit = core_commit_new(core_of(u), &(struct core_commit_user){.privileged = true});
+	core_commit_remove(u->commit, key_of(u->sim, u->to, key));
+	core_commit_write(u->commit,
+		&(struct core_commit_write){key_of(u->sim, u->name, key), .bytes = &u->word,
+			.len = sizeof u->word, .set = CORE_CACHE_SET_TTL});
+	core_commit_run(u->commit, committed, u);
+}
+
 static void change_names(struct value_user *u)
 {
 	struct core *c = core_of(u);
@@ -383,6 +416,8 @@ static void change_names(struct value_user *u)
 	if (u->deed == DEED_CREATE) {
 		u->version = create.hidden;
 		u->op = core_cache_create(c, &create, names_done, u);
+	} else if (u->deed == DEED_COMMIT) {
+		commit(u);
 	} else if (u->deed == DEED_REMOVE) {
 		u->op = core_cache_remove(c, create.dir, create.name, false, names_done, u);
 	} else {
@@ -392,11 +427,12 @@ static void change_names(struct value_user *u)
 
 /* --- wake-ups --------------------------------------------------------------------------------- */
 
-static enum user_deed draw_deed(struct rng *r)
+static enum user_deed draw_deed(struct sim *s)
 {
-	static const unsigned weights[DEED_MAX_] = {50, 15, 15, 5, 4, 8, 1, 2};
+	static const unsigned weights[DEED_MAX_] = {50, 15, 15, 5, 4, 8, 1, 2, 3};
 
-	return (enum user_deed)rng_weighted(r, weights, DEED_MAX_);
+	return (enum user_deed)rng_weighted(
+		&s->values->rng, weights, sim_has(s, WITH_COMMITS) ? DEED_MAX_ : DEED_COMMIT);
 }
 
 /* The value is complete: let other nodes see it. */
@@ -418,7 +454,7 @@ static void begin(struct value_user *u)
 	if (rng_permille(r, 700)) {
 		release(u);
 	}
-	u->deed = rules_only_read(u->sim, u->node) ? DEED_READ : draw_deed(r);
+	u->deed = rules_only_read(u->sim, u->node) ? DEED_READ : draw_deed(u->sim);
 	u->name = (unsigned)rng_below(r, VALUES_NAMES);
 	u->to = (unsigned)rng_below(r, VALUES_NAMES);
 	if (dir_of(u, u->name) == 0 || dir_of(u, u->to) == 0) {
@@ -450,7 +486,7 @@ static void user_wakes(struct sim *s, struct sim_event *e)
 	}
 	if (u->op != NULL) {
 		(void)core_cache_interrupt(core_of(u), u->op); /* the answer comes now or later */
-	} else if (!s->values->ending) {
+	} else if (u->commit == NULL && !s->values->ending) {
 		begin(u);
 	}
 }
@@ -491,11 +527,13 @@ void values_start(struct sim *s)
 	}
 	sim_at(s, s->now_us, 0, kernels_read);
 	historians_start(s);
+	bankers_start(s);
 }
 
 void values_free(struct sim *s)
 {
 	historians_free(s);
+	free(s->bankers);
 	for (unsigned i = 0; s->values != NULL && i < VALUES_NAMES; i++) {
 		free(s->values->truth[i].history);
 	}
@@ -524,6 +562,7 @@ void values_node_up(struct sim_node *n)
 	}
 	links_node_up(n);
 	historians_node_up(n);
+	bankers_node_up(n);
 }
 
 static void page_left(struct value_page *p, bool mount_stays)
@@ -555,15 +594,17 @@ void values_node_gone(struct sim *s, uint64_t node, bool mount_stays)
 	if (v != NULL) {
 		links_node_gone(s, node);
 		historians_node_gone(s, node);
+		bankers_node_gone(s, node);
 	}
 	for (unsigned i = 0; v != NULL && i < v->n_users; i++) {
 		struct value_user *u = &v->users[i];
 
 		if (u->node == node) {
-			if (u->op != NULL && u->deed >= DEED_CREATE) {
+			if (user_changes_names(u)) {
 				values_names_changed(u, false, 0);
 			}
 			u->op = NULL;
+			u->commit = NULL;
 			u->plan++;
 		}
 	}
@@ -577,6 +618,7 @@ void values_turn(struct sim_node *n)
 	if (n->sim->values != NULL) {
 		values_check_lines(n);
 		values_check_main(n);
+		bankers_turn(n);
 	}
 }
 
@@ -590,7 +632,7 @@ void values_stop(struct sim *s)
 bool values_are_well(struct sim *s, char *why, size_t size)
 {
 	for (unsigned i = 0; s->values != NULL && i < s->values->n_users; i++) {
-		if (s->values->users[i].op != NULL) {
+		if (s->values->users[i].op != NULL || s->values->users[i].commit != NULL) {
 			(void)snprintf(why, size, "user %u of values has no answer", i);
 			return false;
 		}
@@ -616,5 +658,5 @@ bool values_are_well(struct sim *s, char *why, size_t size)
 	if (s->values != NULL) {
 		values_check_end(s);
 	}
-	return true;
+	return bankers_are_well(s, why, size);
 }

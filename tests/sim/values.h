@@ -23,7 +23,7 @@
 #ifndef COORDFS_SIM_VALUES_H
 #define COORDFS_SIM_VALUES_H
 
-#include "include/coordfs/cache.h"
+#include "include/coordfs/commit.h"
 #include "tests/sim/sim.h"
 
 #define VALUES_NAMES 4      /* half of them are in a directory */
@@ -82,6 +82,7 @@ enum user_deed {
 	DEED_CREATE,
 	DEED_REMOVE,
 	DEED_RENAME,
+	DEED_COMMIT, /* replaces the value of one name, and removes that of another */
 	DEED_MAX_,
 };
 
@@ -89,8 +90,10 @@ struct value_user {
 	struct sim *sim;
 	unsigned index;
 	uint64_t node;
-	uint64_t plan;            /* number of the newest wake-up; others are ignored */
-	struct core_cache_op *op; /* borrowed: under way */
+	uint64_t plan;              /* number of the newest wake-up; others are ignored */
+	struct core_cache_op *op;   /* borrowed: under way */
+	struct core_commit *commit; /* owned, unless its node is gone: under way */
+	uint32_t word;              /* that it writes */
 	enum user_deed deed;
 	unsigned name;
 	unsigned to;
@@ -100,6 +103,11 @@ struct value_user {
 	bool unsure;          /* another node may have seen the result of the change */
 	uint64_t holds;       /* file that the user holds back and fills; 0: none */
 };
+
+static inline bool user_changes_names(const struct value_user *u)
+{
+	return (u->op != NULL || u->commit != NULL) && u->deed >= DEED_CREATE;
+}
 
 /* Pages that a process has left in the kernel. */
 struct old_page {

@@ -94,8 +94,8 @@ static bool is_pending(struct sim *s, const struct sim_node *reader, unsigned na
 	for (unsigned i = 0; i < s->values->n_users; i++) {
 		struct value_user *u = &s->values->users[i];
 
-		if (u->op != NULL && u->deed >= DEED_CREATE &&
-			(u->name == name || (u->deed == DEED_RENAME && u->to == name)) &&
+		if (user_changes_names(u) &&
+			(u->name == name || (u->deed >= DEED_RENAME && u->to == name)) &&
 			has_ended(reader, u->node, u->incarnation)) {
 			u->unsure = true;
 			any = true;
@@ -170,7 +170,7 @@ static bool changes_name(const struct sim_node *writer, const struct value_truth
 	for (unsigned i = 0; i < v->n_users; i++) {
 		const struct value_user *u = &v->users[i];
 
-		if (u->node == writer->id && u->op != NULL && u->deed >= DEED_CREATE &&
+		if (u->node == writer->id && user_changes_names(u) &&
 			(t == &v->truth[u->name] || t == &v->truth[u->to])) {
 			return true;
 		}
@@ -437,9 +437,9 @@ void values_names_changed(struct value_user *u, bool ok, uint64_t file)
 	struct value_state is = {.node = u->node, .incarnation = u->incarnation};
 
 	if (!ok || u->unsure || n->node == NULL || values_incarnation(n) != u->incarnation ||
-		is_unsure(t) || (u->deed == DEED_RENAME && is_unsure(to))) {
+		is_unsure(t) || (u->deed >= DEED_RENAME && is_unsure(to))) {
 		nobody_knows(u, u->name);
-		if (u->deed == DEED_RENAME) {
+		if (u->deed >= DEED_RENAME) {
 			nobody_knows(u, u->to);
 		}
 		return;
@@ -453,6 +453,15 @@ void values_names_changed(struct value_user *u, bool ok, uint64_t file)
 			restart(t, &is);
 		}
 		return;
+	}
+	if (u->deed == DEED_COMMIT) {
+		if (state_name(node_state(n->node), values_dir(n, u->to),
+			    (struct core_name){to->name, strlen(to->name)}) == NULL) {
+			restart(to, &is); /* a commit leaves a hidden value */
+		}
+		is.file = file;
+		is.version = u->version;
+		is.words[is.n++] = u->word;
 	}
 	if (u->deed == DEED_CREATE) {
 		is.file = file;

@@ -320,6 +320,37 @@ static void try_queue_command(struct world *w, uint32_t kind)
 	}
 }
 
+static enum status result_in_format(struct world *w, Wire__Command *command)
+{
+	command->format = WIRE_FORMAT_COMMITS;
+	return result_of(w, command);
+}
+
+#define OF_COMMIT(st, ...) assert_int_equal(result_in_format(w, COMMAND(__VA_ARGS__)), st)
+
+/* Any right to write allows staging. The names count at the commit, also those in a directory. */
+static void try_commit(struct world *w)
+{
+	const uint64_t root = CORE_CACHE_ROOT;
+	Wire__ValuePut *puts[] = {NEW(ValuePut, value_put, root, NAME("conf"), 1, VALUE_OVERHEAD),
+		NEW(ValuePut, value_put, root, NAME("c"), 2, 2 * VALUE_OVERHEAD)};
+	Wire__ValueRemove *removal = NEW(ValueRemove, value_remove, root, NAME("conf"));
+	Wire__ValueSetAttr *attr = NEW(ValueSetAttr, value_set_attr, has.dir, CORE_CACHE_SET_MODE);
+
+	OF_COMMIT(ST_OK, VALUE_STAGE, ValueStage, value_stage, 1, 1);
+	OF_COMMIT(ST_OK, VALUE_STAGE, ValueStage, value_stage, 1, 2, .directory = true);
+	OF_COMMIT(ST_OK, VALUE_STAGE, ValueStage, value_stage, 1, 2, NAME("ci-1"));
+	for (size_t i = 0; i < ARRAY_SIZE(puts); i++) {
+		OF_COMMIT(ST_FORBIDDEN, VALUE_COMMIT, ValueCommit, value_commit, 1, .n_puts = 1,
+			.puts = &puts[i]);
+	}
+	OF_COMMIT(ST_FORBIDDEN, VALUE_COMMIT, ValueCommit, value_commit, 1, .n_removals = 1,
+		.removals = &removal);
+	OF_COMMIT(ST_FORBIDDEN, VALUE_COMMIT, ValueCommit, value_commit, 1, .n_attrs = 1,
+		.attrs = &attr);
+	OF_COMMIT(ST_OK, VALUE_UNSTAGE, ValueUnstage, value_unstage, 1);
+}
+
 static void try_value_command(struct world *w, uint32_t kind)
 {
 	const uint64_t root = CORE_CACHE_ROOT;
@@ -352,6 +383,11 @@ static void try_value_command(struct world *w, uint32_t kind)
 		FORBIDDEN(
 			VALUE_SET_ATTR, ValueSetAttr, value_set_attr, has.dir, CORE_CACHE_SET_MODE);
 		FORBIDDEN(VALUE_SET_ATTR, ValueSetAttr, value_set_attr, root, CORE_CACHE_SET_MODE);
+		break;
+	case WIRE__COMMAND__OP_VALUE_STAGE:
+	case WIRE__COMMAND__OP_VALUE_UNSTAGE:
+	case WIRE__COMMAND__OP_VALUE_COMMIT:
+		try_commit(w);
 		break;
 	case WIRE__COMMAND__OP_HISTORY_SET:
 		FORBIDDEN(HISTORY_SET, HistorySet, history_set, NAME("dir"), 0, true, 1000);

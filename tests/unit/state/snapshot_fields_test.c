@@ -114,6 +114,15 @@ static const struct field_rule rules[] = {
 	{".session_owns_nothing .clock_step .backup_saved .token_revoke .value_remove",
 		.one_in = 4},
 	{"Command.format", WIRE_FORMAT_NEWEST, WIRE_FORMAT_NEWEST},
+	{".value_stage .value_unstage .value_commit", .one_in = 4},
+	{"ValueStage.stage ValueUnstage.stage ValueCommit.stage ValueStage.number ValuePut.number",
+		1, 1},
+	{"ValueStage.path", .text = "a", .one_in = 3},
+	{"ValueStage.offset ValueStage.stored ValueStage.quota ValueCommit.lease "
+	 "ValueCommit.checks "
+	 "ValueCommit.attrs ValueCommit.removals ValueStage.data",
+		.one_in = 4},
+	{"ValuePut.bytes", VALUE_OVERHEAD, VALUE_OVERHEAD},
 	{"HistorySet.dir HistoryErase.path", .text = "a"},
 	{"HistorySet.privileged", 1, 1},
 	{"HistorySet.keep_ms", 1000, 100000},
