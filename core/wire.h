@@ -104,7 +104,7 @@
 #define WIRE_FORMAT_RESTORED_JOBS 12u
 /* Of the count of lines that whole_lines has dropped. */
 #define WIRE_FORMAT_DROPPED_LINES 12u
-/* Of members that keep a copy of a moved member's directory out. No command has this format. */
+/* Of members that keep a copy of a moved member's directory out: see core/node/moves.c. */
 #define WIRE_FORMAT_MOVES 12u
 /* Of the histories of values. */
 #define WIRE_FORMAT_HISTORY 12u
@@ -112,6 +112,8 @@
 #define WIRE_FORMAT_HISTORY_QUOTAS 13u
 /* Of commits of several values. */
 #define WIRE_FORMAT_COMMITS 13u
+/* Members that can apply it compare DIGEST_BYTES and the parts behind it. */
+#define WIRE_FORMAT_MORE_PARTS 13u
 /* The newest format that this program reads. */
 #define WIRE_FORMAT_NEWEST 13u
 

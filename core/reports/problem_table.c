@@ -147,8 +147,8 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"the data differs from that of other servers",
 		"run `coordctl debug` on that server for a bug report, and replace the server. If "
 		"the status says that no majority tells which server is right, replace none yet",
-		.cause = "at the same place in the log, a server has had other values, queues or "
-			 "locks than the others",
+		.cause = "at the same place in the log, a server has had other data than the "
+			 "others",
 		.see = "reference/recovery.md#a-server-has-other-data"},
 	[PROBLEM_MESSAGES_LOST] = {"messages_lost", "lost messages", "queue", PROBLEM_CRITICAL,
 		SEEN_BY_ALL, "CoordfsMessagesLost", "0s", "no node can read some of its messages",
@@ -239,10 +239,12 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"a message or value was not found in Redis",
 		"give all nodes the same --store. If Redis has lost data, copy the missing keys "
 		"from its backup, and requeue the dead letters. Do not replace its data by the "
-		"backup: that loses all newer bytes",
+		"backup: that loses all newer bytes. After a failover, the former master has the "
+		"keys until it becomes a replica. Remove what cannot be brought back",
 		.see = "reference/redis.md#lost-bytes",
-		.cause = "within `--worry-after`, Redis lacked a message or a value, or a node "
-			 "without `--store` needed it"},
+		.cause = "Redis lacks the bytes of jobs, values or former values. Or within "
+			 "`--worry-after`, a client or a node without `--store` could not get such "
+			 "bytes"},
 	[PROBLEM_NO_EXIT_STATUS] = {"no_exit_status", "kernel", "node", PROBLEM_CRITICAL,
 		SEEN_BY_MACHINE, "CoordfsNoExitStatus", "0s",
 		"coordd cannot learn the exit status of a worker that closes its queue before it "
@@ -412,6 +414,14 @@ static const struct problem_row rows[PROBLEMS_] = {
 		.cause = "programs have waited for 10 s (or `--worry-after`, if that is less) for "
 			 "a machine that has the value cached. Values in private directories are "
 			 "not named"},
+	[PROBLEM_HISTORY_SHORT] = {"history_short", "history", "directory", PROBLEM_WARNING,
+		SEEN_BY_ALL, "CoordfsHistoryShort", "5m", "it is shorter than its --keep",
+		"set the history again, with a larger --max-bytes or a shorter --keep. Or move "
+		"counters and large values out of the directory",
+		.cause = "a history has dropped entries for its size or their number since it was "
+			 "last set, and does not reach back as far as its `--keep`. Only servers "
+			 "report this",
+		.see = "reference/recovery.md#limits-of-a-history"},
 	[PROBLEM_QUEUE_STUCK] = {"queue_stuck", "queue", "queue", PROBLEM_CRITICAL, SEEN_BY_ALL,
 		"CoordfsQueueStuck", "5m", "nobody finishes its messages",
 		"start a worker. If workers hang, end them, or give the queue a timeout that is "

@@ -91,6 +91,14 @@ uint64_t store_bypassed_bytes(const struct node *n);
 void store_tick(struct node *n);
 void store_fini(struct node *n);
 
+/* check.c: whether the store has all that the state refers to. */
+void store_check_soon(struct node *n);
+/* The store has another master, or one has restarted. */
+void store_changed(struct node *n);
+void store_checked(struct node *n, uint64_t request, bool found);
+/* A read has failed, because the store lacks bytes that the state refers to. */
+void store_note_missing(struct node *n);
+
 /* remote.c: a client's fetches. */
 void store_remote_turn(struct node *n);
 /* The client has a new link. */
@@ -104,6 +112,8 @@ void upload_take_view(struct node *n, const Wire__ServerView *w);
 void upload_turn(struct node *n);
 void upload_answered(struct node *n, const Wire__Uploaded *w, store_put_fn *done);
 void upload_link_ended(struct node *n);
+/* Do this client's uploads go on, at the pace of a slow replica? */
+bool upload_is_paced(const struct node *n);
 /* End the uploads of a former link, and those that the present server does not take. */
 void upload_fail_stranded(struct node *n, store_put_fn *done);
 /* The number up to which no upload of the live session is still to be referred to. */

@@ -512,9 +512,9 @@ const struct log_row log_rows[] = {
 		"names damage, check the disk, and replace the node. Do not delete the file",
 		.see = "guide/troubleshoot.md#the-log-is-damaged"},
 	{"state.differs", "error",
-		"at the entry index= of the log, this server had other values, queues or locks "
-		"than "
-		"other servers. With outvoted=0, no majority tells which server is right",
+		"at the entry index= of the log, this server had other data than other servers, "
+		"in the part that part= names. With outvoted=0, no majority tells which server is "
+		"right",
 		.remedy_of = "state_differs",
 		.see = "reference/recovery.md#a-server-has-other-data"},
 	{"store.busy", "warning",
@@ -523,6 +523,10 @@ const struct log_row log_rows[] = {
 		"do nothing during a start or a failover of Redis. Otherwise remove the cause that "
 		"text= names",
 		.see = "reference/redis.md#failures"},
+	{"store.check_reads", "warning",
+		"Redis refuses HSTRLEN, so coordd reads all bytes to check that Redis has them",
+		"give the user of coordd the right `+hstrlen`",
+		.see = "reference/redis.md#lost-bytes"},
 	{"store.credentials", "warning",
 		"the changed password or certificates for Redis cannot be used. The former ones "
 		"stay valid",
