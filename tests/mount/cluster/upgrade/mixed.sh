@@ -278,6 +278,25 @@ a_history_waits_for_the_last_server() {
 	grep -i 'upgrade' "$work/error"
 }
 
+commit_pair() { post 1 /cache/commit '{"write":[{"key":"pair/a","value":"1"},{"key":"pair/b","value":"2"}]}' "$@"; } # CURL_OPTION...
+
+# refuses_commits MACHINE: beside this old one. A value is replaced all the same.
+refuses_commits() {
+	runs "$1" old
+	answers 409 '.error == "too_old"' commit_pair
+	absent "$(value "$1" pair)"
+	ctl new 1 put --replace swapped/v "for $1"
+	expect_equal "for $1" "$(<"$(value "$1" swapped/v)")" "the value"
+}
+
+# Checks V40.
+a_commit_waits_for_the_last_server() { refuses_commits 3; }
+
+# Checks V40.
+a_commit_waits_for_the_last_client() { refuses_commits c1; }
+
+commits_begin_after_the_last_upgrade() { wait_until 20 commit_pair -f; }
+
 a_history_has_the_changes_of_an_old_client() {
 	local at
 	runs c1 old
@@ -322,6 +341,7 @@ an_old_client_starts_beside_new_servers() {
 	mc start c1
 	runs c1 old
 	lease_passes 1 2
+	expect_equal "1 2" "$(<"$(value c1 pair/a)") $(<"$(value c1 pair/b)")" "the values of the commit"
 }
 
 run_cases \
@@ -336,10 +356,13 @@ run_cases \
 	both_releases_serve_one_lease \
 	tokens_of_each_release_are_valid_at_the_other \
 	a_history_waits_for_the_last_server \
+	a_commit_waits_for_the_last_server \
 	a_key_holds_at_both_releases_and_after_the_last_upgrade \
 	an_old_client_keeps_its_lease_under_a_new_token \
 	failing_jobs_are_shared_with_an_old_client \
 	an_old_client_does_jobs_of_a_queue_with_results_and_a_rate \
+	a_commit_waits_for_the_last_client \
 	an_old_client_follows_the_leases_of_new_servers \
+	commits_begin_after_the_last_upgrade \
 	an_old_client_starts_beside_new_servers \
 	a_history_has_the_changes_of_an_old_client
