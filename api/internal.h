@@ -9,7 +9,7 @@
 #include "api/api.h"
 #include "include/coordfs/author.h"
 #include "include/coordfs/cache.h"
-#include "include/coordfs/commit.h"
+#include "include/coordfs/cache/commit.h"
 #include "include/coordfs/due.h"
 #include "api/fields/rules.h"
 #include "daemon/disk/changes.h"

@@ -4,7 +4,7 @@
 #ifndef COORDFS_API_VALUES_COMMIT_BODY_H
 #define COORDFS_API_VALUES_COMMIT_BODY_H
 
-#include "include/coordfs/commit.h"
+#include "include/coordfs/cache/commit.h"
 #include "include/coordfs/lease.h"
 #include "api/internal.h"
 

@@ -5,7 +5,7 @@
 #include <microhttpd.h>
 #include <xxhash.h>
 
-#include "include/coordfs/ephemeral.h"
+#include "include/coordfs/cache/ephemeral.h"
 #include "api/leases/leases.h"
 
 /* Client ids are not secret, so the user, or the token's name, is part of the owner. */

@@ -6,8 +6,8 @@
  */
 #include <microhttpd.h>
 
-#include "include/coordfs/cache_changes.h"
-#include "include/coordfs/ephemeral.h"
+#include "include/coordfs/cache/changes.h"
+#include "include/coordfs/cache/ephemeral.h"
 #include "api/leases/leases.h"
 
 struct held_request {

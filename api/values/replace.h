@@ -15,7 +15,7 @@
 #define COORDFS_API_VALUES_REPLACE_H
 
 #include "include/coordfs/author.h"
-#include "include/coordfs/commit.h"
+#include "include/coordfs/cache/commit.h"
 
 /* ST_STALE: nothing has changed, because the old value or its directory is no longer as the caller
  * saw it. `version`: with ST_OK, that of the new value. */

@@ -23,7 +23,7 @@
 #include <sys/stat.h>
 
 #include "include/coordfs/clock.h"
-#include "include/coordfs/ephemeral.h"
+#include "include/coordfs/cache/ephemeral.h"
 #include "api/leases/leases.h"
 #include "api/values/replace.h"
 

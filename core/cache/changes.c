@@ -1,7 +1,7 @@
 /*
- * changes.c - shows main memory to a front-end: see include/coordfs/cache_changes.h.
+ * changes.c - shows main memory to a front-end: see include/coordfs/cache/changes.h.
  */
-#include "include/coordfs/cache_changes.h"
+#include "include/coordfs/cache/changes.h"
 
 #include "core/cache/makers.h"
 

@@ -1,5 +1,5 @@
 /*
- * commit.h - what the files of a commit share: see include/coordfs/commit.h.
+ * commit.h - what the files of a commit share: see include/coordfs/cache/commit.h.
  *
  *   commit_stage.c  takes its changes, and stages the values
  *   commit_plan.c   follows its keys: which lines it needs, whether it is refused, and its command
@@ -13,10 +13,10 @@
  * The commit's command follows those of its staged values without waiting for them, so a node that
  * has the lines needs one round of the log.
  */
-#ifndef COORDFS_CACHE_COMMIT_H
-#define COORDFS_CACHE_COMMIT_H
+#ifndef COORDFS_CORE_CACHE_COMMIT_H
+#define COORDFS_CORE_CACHE_COMMIT_H
 
-#include "include/coordfs/commit.h"
+#include "include/coordfs/cache/commit.h"
 #include "core/cache/op.h"
 
 enum commit_deed {

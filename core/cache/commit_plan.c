@@ -6,7 +6,7 @@
  */
 #include <sys/stat.h>
 
-#include "include/coordfs/ephemeral.h"
+#include "include/coordfs/cache/ephemeral.h"
 #include "core/cache/commit.h"
 #include "core/state/plant.h"
 #include "core/state/scratch.h"

@@ -1,5 +1,5 @@
 /*
- * makers.h - this node's makers of ephemeral values: see coordfs/ephemeral.h.
+ * makers.h - this node's makers of ephemeral values: see coordfs/cache/ephemeral.h.
  *
  * makers.c has the table and its records in the journal. ephemeral.c compares the table with the
  * values in the state, and removes or makes values until the two agree. checks.c says when it
@@ -8,7 +8,7 @@
 #ifndef COORDFS_CACHE_MAKERS_H
 #define COORDFS_CACHE_MAKERS_H
 
-#include "include/coordfs/ephemeral.h"
+#include "include/coordfs/cache/ephemeral.h"
 #include "core/cache/internal.h"
 
 /* A file that has a mark in the state, or makers here. */

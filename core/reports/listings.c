@@ -9,7 +9,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "include/coordfs/ephemeral.h"
+#include "include/coordfs/cache/ephemeral.h"
 #include "core/base/bearer.h"
 #include "core/base/lease_label.h"
 #include "core/cache/internal.h"

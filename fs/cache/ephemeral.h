@@ -1,5 +1,5 @@
 /*
- * ephemeral.h - user.coordfs.ephemeral: the mount's part in coordfs/ephemeral.h.
+ * ephemeral.h - user.coordfs.ephemeral: the mount's part in coordfs/cache/ephemeral.h.
  *
  * The maker of a value is all descriptors of this mount that may write to it. Each one that has
  * set the attribute is a start of a service. When the last start ends, the value gets the bytes of
@@ -8,7 +8,7 @@
 #ifndef COORDFS_FS_CACHE_EPHEMERAL_H
 #define COORDFS_FS_CACHE_EPHEMERAL_H
 
-#include "include/coordfs/ephemeral.h"
+#include "include/coordfs/cache/ephemeral.h"
 #include "fs/cache/cache.h"
 
 void cached_ephemeral_listen(struct core_listener *l);

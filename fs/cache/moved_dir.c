@@ -24,7 +24,7 @@
 #include <utlist.h>
 
 #include "common/guesses.h"
-#include "include/coordfs/cache_changes.h"
+#include "include/coordfs/cache/changes.h"
 #include "fs/cache/cache.h"
 #include "fs/base/dir.h"
 #include "fs/proc/syscall.h"

@@ -4,7 +4,7 @@
 #ifndef COORDFS_FS_INOTIFY_INTERNAL_H
 #define COORDFS_FS_INOTIFY_INTERNAL_H
 
-#include "include/coordfs/cache_changes.h"
+#include "include/coordfs/cache/changes.h"
 #include "fs/cache/cache.h"
 #include "fs/inotify/inotify.h"
 #include "fs/inotify/worker.h"

@@ -68,7 +68,7 @@ int core_data_resize(struct core_data **d, uint64_t size);
 
 /* --- reading -------------------------------------------------------------------------------- */
 
-/* The program that keeps an ephemeral value alive: see ephemeral.h. */
+/* The program that keeps an ephemeral value alive: see cache/ephemeral.h. */
 struct core_maker {
 	uint64_t session; /* of its node; 0: the value is not ephemeral */
 	uint64_t owner;   /* tells the makers of a session apart */
@@ -227,7 +227,7 @@ struct core_cache_change {
 			 */
 	unsigned set;   /* of enum core_cache_set */
 	struct core_cache_attr attr;
-	const struct core_maker *maker; /* not NULL: makes the value ephemeral, see ephemeral.h */
+	const struct core_maker *maker; /* not NULL: it is ephemeral, see cache/ephemeral.h */
 	uint64_t bearer;                /* the HTTP token that asks (coordfs/token.h); 0: none */
 };
 

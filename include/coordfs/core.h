@@ -399,7 +399,7 @@ struct core_listener {
 	bool (*cache_has_writer)(void *ctx, uint64_t file);
 	/* An ephemeral value was made again, with the number `file`. Its open files go on there. */
 	void (*cache_remade)(void *ctx, uint64_t former, uint64_t file);
-	/* Main memory gets a change from any node: cache_changes.h. */
+	/* Main memory gets a change from any node: cache/changes.h. */
 	void (*cache_changed)(void *ctx, const struct core_change *change);
 	/* A lock of any kind is granted, and its caller is about to be told. false: that waits for
 	 * core_grant_prepared(). The operation can still be interrupted, time out or start anew. */

@@ -13,7 +13,7 @@
 #ifndef TESTS_SIM_EPHEMERAL_H
 #define TESTS_SIM_EPHEMERAL_H
 
-#include "include/coordfs/ephemeral.h"
+#include "include/coordfs/cache/ephemeral.h"
 
 struct sim;
 struct sim_node;

@@ -6,7 +6,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "include/coordfs/commit.h"
+#include "include/coordfs/cache/commit.h"
 #include "core/base/base.h"
 #include "tests/lib/history_model.h"
 #include "tests/sim/erasures.h"

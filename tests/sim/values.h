@@ -23,7 +23,7 @@
 #ifndef COORDFS_SIM_VALUES_H
 #define COORDFS_SIM_VALUES_H
 
-#include "include/coordfs/commit.h"
+#include "include/coordfs/cache/commit.h"
 #include "tests/sim/sim.h"
 
 #define VALUES_NAMES 4      /* half of them are in a directory */

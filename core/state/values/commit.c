@@ -6,7 +6,7 @@
  */
 #include "core/state/internal.h"
 
-#include "include/coordfs/commit.h"
+#include "include/coordfs/cache/commit.h"
 #include "core/state/leases/cluster_lease.h"
 #include "core/state/values/stage.h"
 

@@ -41,7 +41,7 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "include/coordfs/cache_changes.h"
+#include "include/coordfs/cache/changes.h"
 #include "include/coordfs/heap.h"
 #include "include/coordfs/util.h"
 #include "core/state/tally.h"

@@ -3,7 +3,7 @@
  */
 #include "core/base/base.h"
 #include "core/state/values/stage.h"
-#include "include/coordfs/commit.h"
+#include "include/coordfs/cache/commit.h"
 #include "tests/unit/node/cache_node_fixture.h"
 
 struct attempt {

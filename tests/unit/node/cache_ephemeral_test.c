@@ -8,7 +8,7 @@
 
 #include "tests/unit/node/cache_node_fixture.h"
 
-#include "include/coordfs/ephemeral.h"
+#include "include/coordfs/cache/ephemeral.h"
 #include "include/coordfs/lease.h"
 #include "core/cache/internal.h"
 

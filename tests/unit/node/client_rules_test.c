@@ -5,7 +5,7 @@
  */
 #include "tests/unit/node/client_fixture.h"
 
-#include "include/coordfs/ephemeral.h"
+#include "include/coordfs/cache/ephemeral.h"
 
 #include "core/queues/queues.h"
 

@@ -3,7 +3,7 @@
  */
 #include "core/state/access.h"
 #include "core/state/values/stage.h"
-#include "include/coordfs/commit.h"
+#include "include/coordfs/cache/commit.h"
 #include "tests/unit/state/history_fixture.h"
 #include "tests/unit/state/snapshot_state_fixture.h"
 

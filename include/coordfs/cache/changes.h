@@ -1,5 +1,5 @@
 /*
- * cache_changes.h - the changes of values and directories, as this node's main memory gets them.
+ * changes.h - the changes of values and directories, as this node's main memory gets them.
  *
  * Unlike cache.h, nothing here asks another node or takes a right. So main memory may be behind,
  * and it lacks the changes that are not written back yet.

@@ -9,8 +9,8 @@
  * removed when the commit is freed, or when this node's session or process ends. A key is a valid
  * path below the root of the values, and its symbolic links are not followed.
  */
-#ifndef COORDFS_COMMIT_H
-#define COORDFS_COMMIT_H
+#ifndef COORDFS_CACHE_COMMIT_H
+#define COORDFS_CACHE_COMMIT_H
 
 #include "include/coordfs/cache.h"
 

@@ -26,8 +26,8 @@
  * ST_TOO_BIG   the value exceeds CORE_EPHEMERAL_MAX; this holds for later changes, too
  * ST_NO_SPACE  this node has CORE_MAKERS_MAX makers
  */
-#ifndef COORDFS_EPHEMERAL_H
-#define COORDFS_EPHEMERAL_H
+#ifndef COORDFS_CACHE_EPHEMERAL_H
+#define COORDFS_CACHE_EPHEMERAL_H
 
 #include "include/coordfs/cache.h"
 
