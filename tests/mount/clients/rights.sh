@@ -492,6 +492,7 @@ body_for() {
 	/queue/push) echo '{"queue_name":"deploys","message":"x"}' ;;
 	/queue/results) echo '{"queue_name":"deploys","first_id":"1"}' ;;
 	/queue/*) echo '{"queue_name":"deploys","id":"1"}' ;;
+	/cache/commit) echo '{"write":[{"key":"secret","value":"x"}]}' ;;
 	/history/set) echo '{"key":"conf","keep":0}' ;;
 	/history/*) echo '{"key":"conf","at":"2030-01-31T06:00:00Z"}' ;;
 	*) echo '{"key":"secret","value":"x","client_id":"foreman"}' ;;
