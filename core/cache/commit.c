@@ -506,7 +506,7 @@ static enum wait_kind wait_of(const struct core_commit *c)
 	if (c->step == COMMIT_PINS) {
 		return c->op.state == CACHE_OP_WAITS ? WAIT_VALUE : caches_write_back_wait(c->node);
 	}
-	return c->unsent != NULL && node_lives(c->node) ? WAIT_STORE : WAIT_LOG;
+	return commit_waits_for_store(c) && node_lives(c->node) ? WAIT_STORE : WAIT_LOG;
 }
 
 void commits_note_waits(const struct node *n, struct waits *w)

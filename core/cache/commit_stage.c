@@ -20,6 +20,9 @@
 #define LOAD_BYTES ((size_t)LOAD_PIECES * CORE_DATA_PIECE)
 #define KEY_BYTES_MAX (4u << 20) /* of all changes and conditions; arbitrary */
 #define NO_WRITE SIZE_MAX
+/* The weight of a node's submitted loads, behind which its other commands wait. Beyond that, each
+ * commit has one load on its way. Arbitrary. */
+#define WINDOW 1024u
 
 /* A directory that the commit makes, and what it passes on. */
 struct staged_dir {
@@ -126,6 +129,11 @@ static void route(struct node *n, struct commit_load *l, enum status failure)
 	}
 }
 
+static size_t weight_of(const struct commit_load *l)
+{
+	return 1 + l->wire.data.len / CORE_DATA_PIECE;
+}
+
 static void submit(struct node *n, struct commit_load *l, command_fn *landed)
 {
 	const struct stored_thing stored = l->stored;
@@ -136,25 +144,51 @@ static void submit(struct node *n, struct commit_load *l, command_fn *landed)
 		l->wire.stored = (uint32_t)l->wire.data.len;
 		l->wire.data.len = 0;
 	}
+	n->caches->commit_flying += weight_of(l);
 	l->wire.quota = bearer_quota(n, l->commit->user.bearer, quota_of_values(n));
 	packed = commit_pack(l->commit, WIRE_COMMAND(VALUE_STAGE, value_stage, &l->wire));
 	(void)command_send(n, &stored, packed.data, packed.len, landed, l); /* not cancelled */
 	free(packed.data);
 }
 
+static bool needs_store(const struct commit_load *l)
+{
+	return l != NULL && l->is_bulk && !l->is_stored;
+}
+
+bool commit_waits_for_store(const struct core_commit *c)
+{
+	return needs_store(c->unsent);
+}
+
+/* The first unsent load needs the store. The later ones are put together with it. */
+static void route_unsent(struct core_commit *c)
+{
+	const struct commit_load *end = c->unsent->stored.number != 0 ? c->unsent->next : NULL;
+
+	for (struct commit_load *l = c->unsent; l != end && c->failure.status == ST_OK;
+		l = l->next) {
+		if (needs_store(l)) {
+			route(c->node, l, ST_OK);
+		}
+	}
+}
+
 void commit_send_loads(struct core_commit *c, command_fn *landed)
 {
 	struct commit_load *l;
 
-	for (l = c->unsent; l != NULL && c->failure.status == ST_OK; l = l->next) {
-		if (l->is_bulk && !l->is_stored) {
-			route(c->node, l, ST_OK);
+	while ((l = c->unsent) != NULL && c->failure.status == ST_OK) {
+		if (needs_store(l)) {
+			route_unsent(c);
 		}
-	}
-	while ((l = c->unsent) != NULL && c->failure.status == ST_OK &&
-		(!l->is_bulk || l->is_stored)) {
-		c->unsent = l->next;
-		submit(c->node, l, landed);
+		if (needs_store(l) || (l != c->loads && c->node->caches->commit_flying >= WINDOW)) {
+			return;
+		}
+		if (c->failure.status == ST_OK) {
+			c->unsent = l->next;
+			submit(c->node, l, landed);
+		}
 	}
 }
 
@@ -186,6 +220,7 @@ struct core_commit *commit_load_landed(struct commit_load *l, const struct comma
 	struct core_commit *c = l->commit;
 	const enum status st = result->status;
 
+	c->node->caches->commit_flying -= weight_of(l);
 	if (result->stored.number != 0) {
 		store_drop_thing(c->node, &result->stored);
 	}

@@ -212,6 +212,28 @@ static void a_new_directory_is_one_change_and_more_changes_are_refused(void **st
 	assert_int_equal(state_n_values(state_at(w, 1)), CORE_COMMIT_CHANGES_MAX + 3);
 }
 
+static void a_small_commit_does_not_wait_behind_all_values_of_a_large_one(void **state)
+{
+	struct world *w = *state;
+	struct attempt large = commit_at(w, 2), small = commit_at(w, 2);
+	const uint64_t index = state_index(state_at(w, 2));
+	char key[32];
+
+	for (unsigned i = 1; i < CORE_COMMIT_PART_MAX; i++) {
+		(void)snprintf(key, sizeof key, "app/%u", i);
+		writes(&large, key, "x");
+	}
+	writes(&small, "small/a", "x");
+	run(&large);
+	run(&small);
+	pass(w, 1000);
+	assert_answer(&small, ST_OK);
+	assert_in_range(core_commit_version(small.commit, 0) >> VALUE_VERSION_SHIFT, index,
+		index + CORE_COMMIT_PART_MAX * 3 / 4);
+	end(&small, ST_OK, CORE_COMMIT_NO_MISS);
+	end(&large, ST_OK, CORE_COMMIT_NO_MISS);
+}
+
 static void a_directory_that_comes_between_the_parts_refuses_the_commit(void **state)
 {
 	struct world *w = *state;
@@ -282,6 +304,7 @@ int main(void)
 		cache_test(the_committing_node_reads_no_old_value_while_others_may_have_the_commit),
 		cache_test(commits_that_name_their_keys_in_another_order_do_not_deadlock),
 		cache_test(a_new_directory_is_one_change_and_more_changes_are_refused),
+		cache_test(a_small_commit_does_not_wait_behind_all_values_of_a_large_one),
 		cache_test(a_directory_that_comes_between_the_parts_refuses_the_commit),
 		cache_test(the_parts_go_with_the_session),
 		cache_test(a_commit_is_refused_beside_an_older_release),
