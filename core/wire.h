@@ -110,6 +110,8 @@
 #define WIRE_FORMAT_HISTORY 12u
 /* Of a HistorySet that the quota of its token limits. */
 #define WIRE_FORMAT_HISTORY_QUOTAS 13u
+/* Of commits of several values. */
+#define WIRE_FORMAT_COMMITS 13u
 /* Members that can apply it compare DIGEST_BYTES and the parts behind it. */
 #define WIRE_FORMAT_MORE_PARTS 13u
 /* A leader that applies this format answers a ProofWant. */

@@ -372,6 +372,12 @@ http_tokens_have_the_same_rules() {
 	asks 403 of-a-foreman /lock/break '{"lock_id":"/0000000000000000"}'
 	asks 200 of-a-worker /cache/replace '{"key":"ci/http","value":"y"}'
 	asks 403 of-a-worker /cache/replace '{"key":"conf/app","value":"y"}'
+	asks 409 of-a-worker /cache/commit '{"if":[{"key":"conf/app","version":"0"}],"write":[{"key":"ci/http","value":"z"}]}'
+	asks 200 of-a-worker /cache/commit '{"write":[{"key":"ci/http","value":"z"}]}'
+	asks 403 of-a-worker /cache/commit '{"write":[{"key":"ci/http","value":"z"},{"key":"conf/app","value":"z"}]}'
+	asks 403 of-a-worker /cache/commit '{"remove":[{"key":"conf/app"}]}'
+	asks 403 of-a-worker /cache/commit '{"if":[{"key":"other","version":"0"}]}'
+	asks 403 of-a-foreman /cache/commit '{"write":[{"key":"ci/http","value":"z","uid":0}]}'
 	writable_is true of-a-foreman '{"lock_id":"ci-http"}'
 	writable_is false of-a-foreman '{"lock_id":"deploy"}'
 	writable_is false of-a-worker '{"lock_id":"ci-http"}'
@@ -486,6 +492,7 @@ body_for() {
 	/queue/push) echo '{"queue_name":"deploys","message":"x"}' ;;
 	/queue/results) echo '{"queue_name":"deploys","first_id":"1"}' ;;
 	/queue/*) echo '{"queue_name":"deploys","id":"1"}' ;;
+	/cache/commit) echo '{"write":[{"key":"secret","value":"x"}]}' ;;
 	/history/set) echo '{"key":"conf","keep":0}' ;;
 	/history/*) echo '{"key":"conf","at":"2030-01-31T06:00:00Z"}' ;;
 	*) echo '{"key":"secret","value":"x","client_id":"foreman"}' ;;
