@@ -475,10 +475,12 @@ struct api_access {
 
 struct api_access api_access_of(const struct core_cache_attr *attr);
 
-/* The answer for these bytes of the value, with "access" unless that is empty. The caller gets a
- * reference. */
+#define READOUT_WHOLE UINT64_MAX
+
+/* The answer for these bytes of the value, with "access" unless that is empty. With another offset
+ * than READOUT_WHOLE, it has one piece and "size". The caller gets a reference. */
 struct readout *readout_get(struct api *a, uint64_t file, uint64_t version, struct core_data *data,
-	struct api_access access, bool base64);
+	uint64_t offset, struct api_access access, bool base64);
 void readout_unref(struct readout *o); /* accepts NULL */
 /* Returns the cost, for pace_charge(). */
 uint64_t readout_answer(struct readout *o, struct http_request *r);

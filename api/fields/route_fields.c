@@ -1,6 +1,7 @@
 /*
  * route_fields.c - the fields of common/routes.def, as rules for the check of a request.
  */
+#include "include/coordfs/cache.h"
 #include "include/coordfs/history/history.h"
 #include "include/coordfs/queue.h"
 #include "include/coordfs/rights.h"

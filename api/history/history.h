@@ -25,6 +25,7 @@ struct history_call {
 	struct core_name key;         /* empty: all histories */
 	struct history_user user;
 	bool base64;
+	bool in_pieces; /* a read may get only a part of the value */
 	history_answer_fn *answer;
 	struct core_history_op *op; /* borrowed from the core; the caller sets it */
 };

@@ -67,7 +67,7 @@ static bool answer_value(const struct history_call *c, const struct history_answ
 	if (a->status != ST_OK) {
 		return false;
 	}
-	if (a->len < a->stat.size) {
+	if (!c->in_pieces && a->len < a->stat.size) {
 		api_refuse(c->request, MHD_HTTP_CONTENT_TOO_LARGE, "too_big",
 			"the value had more than 2 MiB, which is the limit over HTTP: read it "
 			"through a mount");
@@ -87,6 +87,8 @@ void api_history_read(struct api *a, struct http_request *r, const struct fields
 
 	if (history_call_init(&c, a, r, f, answer_value) && read_moment(&c, f, &q.at_us)) {
 		c.base64 = fields_value(f, "encoding");
+		c.in_pieces = fields_has(f, "offset");
+		q.offset = fields_value(f, "offset");
 		history_call_ask(&c, q);
 	}
 }
@@ -113,9 +115,18 @@ static bool answer_page(const struct history_call *c, const struct history_answe
 		json_open(&j, NULL, '{');
 		history_json_name(&j, "name", item->name);
 		(c->key.len > 0 ? add_attributes : history_json_type)(&j, &item->stat);
+		if (item->stat.erased) {
+			json_bool(&j, "erased", true);
+		}
+		if (item->target.len > 0) {
+			json_bytes(&j, "target", item->target.bytes, item->target.len);
+		}
 		json_close(&j, '}');
 	}
 	json_close(&j, ']');
+	if (c->key.len > 0) {
+		add_attributes(&j, &a->stat);
+	}
 	json_bool(&j, "more", last_len > 0);
 	if (last_len > 0) {
 		base64_encode(cursor, a->after_name.bytes, last_len);

@@ -14,6 +14,7 @@
 struct readout_key {
 	struct core_data *data; /* one reference, so the bytes cannot change */
 	uint64_t version;
+	uint64_t offset;
 	uint32_t state; /* enum core_cache_state */
 	uint32_t base64;
 	struct api_access access;
@@ -37,10 +38,10 @@ struct api_access api_access_of(const struct core_cache_attr *attr)
 }
 
 struct readout *readout_get(struct api *a, uint64_t file, uint64_t version, struct core_data *data,
-	struct api_access access, bool base64)
+	uint64_t offset, struct api_access access, bool base64)
 {
 	const struct readout_key key = {
-		data, version, core_cache_state(a->o.core, file), base64, access};
+		data, version, offset, core_cache_state(a->o.core, file), base64, access};
 	struct readout *o = TABLE_GET(a->readouts, key, key);
 
 	if (o->refs++ == 0) {
@@ -63,13 +64,18 @@ static void encode(struct readout *o)
 {
 	static const char *const states[] = {"I", "S", "E", "M"};
 	const size_t size = core_data_size(o->key.data);
-	CLEANUP(freep) char *bytes = xmalloc(size);
-	const size_t len = core_data_read(o->key.data, 0, bytes, size);
+	const size_t offset = o->key.offset != READOUT_WHOLE ? MIN(o->key.offset, size) : 0;
+	const size_t room = MIN(size - offset, API_BODY_MIB << 20);
+	CLEANUP(freep) char *bytes = xmalloc(room);
+	const size_t len = core_data_read(o->key.data, offset, bytes, room);
 	struct json j = api_begin();
 
 	api_json_message(&j, "value", bytes, len, o->key.base64);
 	json_string(&j, "state", states[o->key.state]);
 	api_json_id(&j, "version", o->key.version);
+	if (o->key.offset != READOUT_WHOLE) {
+		json_u64(&j, "size", size);
+	}
 	if (o->key.access.text[0] != '\0') {
 		json_string(&j, "access", o->key.access.text);
 	}

@@ -55,6 +55,7 @@ struct value_op {
 	uint64_t not_version;
 	const char *not_access;   /* borrowed; the wait also ends at another "access"; or NULL */
 	struct api_access access; /* of the value that was read, if there is `not_access` */
+	uint64_t offset;          /* VALUE_READ: of the piece; or READOUT_WHOLE */
 	uint64_t until_ms;        /* by clock_boot_ms(); 0: do not wait */
 	uint64_t made;            /* the value that this request has created; 0: none */
 	uint32_t mode;            /* permissions of the value */
@@ -162,7 +163,8 @@ static void on_paced(void *arg)
 
 static void answer_read(struct value_op *v)
 {
-	v->readout = readout_get(v->api, v->file, v->version, v->seen, v->access, v->base64);
+	v->readout =
+		readout_get(v->api, v->file, v->version, v->seen, v->offset, v->access, v->base64);
 	if (v->watched || core_data_size(v->seen) > SMALL_BYTES) {
 		v->answering = (struct pace_job){.fn = on_paced, .arg = v};
 		pace_run(&v->api->pace, &v->answering, http_charged(v->request));
@@ -385,7 +387,7 @@ static bool may(struct value_op *v, const struct core_cache_info *info, uint32_t
 static void read_value(
 	struct value_op *v, uint64_t dir, struct core_name name, const struct core_cache_info *info)
 {
-	if (info->size > API_BODY_MIB << 20) {
+	if (v->offset == READOUT_WHOLE && info->size > API_BODY_MIB << 20) {
 		api_refuse(v->request, MHD_HTTP_CONTENT_TOO_LARGE, "too_big",
 			"the value has more than 2 MiB, which is the limit over HTTP: read it "
 			"through a mount");
@@ -770,6 +772,7 @@ static bool read_query(struct value_op *v, const struct fields *f)
 		v->not_access = fields_get(f, "not_access")->text;
 	}
 	v->base64 = fields_value(f, "encoding");
+	v->offset = fields_has(f, "offset") ? fields_value(f, "offset") : READOUT_WHOLE;
 	v->follow = fields_value(f, "follow");
 	http_repeatable(v->request);
 	return true;

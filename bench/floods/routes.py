@@ -33,8 +33,8 @@ COSTLY: dict[str, Any] = {
 LEFT_OUT = set("""
     access addr after allow by client_id cursor delay delayed deliveries dir_mode encoding failed held_at ids
     if_serial if_token if_waiting keep_place last_id level max max_bytes max_entries max_ttl message messages mode
-    not_access not_version notice only output pause pop_tag queue_names quota reason replace result result_cut role
-    spare standby sync tentative token ttl type unended_line unique version worker worker_host worker_pid
+    not_access not_version notice offset only output pause pop_tag queue_names quota reason replace result result_cut
+    role spare standby sync tentative token ttl type unended_line unique version worker worker_host worker_pid
 """.split())
 
 # These replace or remove an object, so they come last, in this order.

@@ -65,13 +65,18 @@ static void add_item(const struct history_inquiry *q, Wire__HistoryItem *item)
 }
 
 static void add_name(
-	const struct history_inquiry *q, struct core_name name, const struct history_stat *stat)
+	const struct history_inquiry *q, struct core_name name, const struct history_view *view)
 {
 	Wire__HistoryItem item = WIRE__HISTORY_ITEM__INIT;
+	char target[CORE_SYMLINK_MAX];
 	Wire__HistoryStat w;
 
 	item.name = wire_name(name.bytes, name.len);
-	item.stat = history_stat_to_wire(stat, &w);
+	item.stat = history_stat_to_wire(&view->stat, &w);
+	if (view->stat.type == HISTORY_SYMLINK && view->data != NULL && view->data->n_away == 0) {
+		item.target =
+			wire_name(target, core_data_read(view->data, 0, target, sizeof target));
+	}
 	add_item(q, &item);
 }
 
@@ -304,12 +309,12 @@ static void list(const struct history_inquiry *q, const struct history *h, struc
 	struct history_walk w = history_walk_begin(
 		q->state, h, dir, q->question->at_us, (struct core_name){after.data, after.len});
 	size_t examined = 0, listed = 0;
-	struct history_stat stat;
+	struct history_view view;
 	struct core_name name;
 
-	while (history_walk_next(&w, &name, &stat)) {
-		if (stat.type != HISTORY_NOTHING) {
-			add_name(q, name, &stat);
+	while (history_walk_next(&w, &name, &view)) {
+		if (view.stat.type != HISTORY_NOTHING) {
+			add_name(q, name, &view);
 			listed++;
 		}
 		if (page_is_full(q, &examined, 1, listed)) {
@@ -359,7 +364,7 @@ static void list_kept(const struct history_inquiry *q)
 			stat = history_view(q->state, h, h->setting.dir, q->question->at_us).stat;
 		}
 		if (stat.type != HISTORY_NOTHING) {
-			add_name(q, h->setting.dir, &stat);
+			add_name(q, h->setting.dir, &(struct history_view){stat});
 		}
 	}
 }

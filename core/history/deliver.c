@@ -29,7 +29,8 @@ static struct history_item item_of(const Wire__HistoryItem *w)
 		.stat = history_stat_from_wire(w->stat),
 		.time_us = w->time_us,
 		.change = (enum history_change)w->change,
-		.author = author_from_wire(w->author)};
+		.author = author_from_wire(w->author),
+		.target = {w->target.data, w->target.len}};
 }
 
 void history_deliver(

@@ -122,7 +122,7 @@ struct history_walk history_walk_begin(const struct state *s, const struct histo
 	struct core_name dir, uint64_t at_us, struct core_name after);
 /* Get the next name, and what it was at the moment, which may be nothing. false: the end. */
 bool history_walk_next(
-	struct history_walk *w, struct core_name *ret_name, struct history_stat *ret_stat);
+	struct history_walk *w, struct core_name *ret_name, struct history_view *ret_view);
 
 /* NULL: neither the path nor any below it has an entry. */
 struct history_name *history_name(const struct history *h, struct core_name path);

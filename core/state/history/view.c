@@ -108,7 +108,7 @@ static int order_of(const struct history_walk *w)
 }
 
 bool history_walk_next(
-	struct history_walk *w, struct core_name *ret_name, struct history_stat *ret_stat)
+	struct history_walk *w, struct core_name *ret_name, struct history_view *ret_view)
 {
 	const struct history_entry *e = NULL;
 	const struct value *present = NULL;
@@ -128,6 +128,7 @@ bool history_walk_next(
 		present = CONTAINER_OF((uintptr_t)w->present, struct value, tally);
 		w->present = tally_next(w->present);
 	}
-	*ret_stat = e != NULL ? e->was : history_present(w->state, present).stat;
+	*ret_view = e != NULL ? (struct history_view){e->was, e->data}
+			      : history_present(w->state, present);
 	return true;
 }

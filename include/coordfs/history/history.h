@@ -129,6 +129,8 @@ struct history_item {
 	uint64_t time_us;
 	enum history_change change;
 	struct core_author author;
+	struct core_name
+		target; /* of a link in a listing; empty: erased, or the server is too old */
 };
 
 /*
