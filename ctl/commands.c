@@ -134,6 +134,7 @@ static bool is_period(void *into, const char *value)
 #define ROW_IF_VERSION \
 	{"if-version", 0, "VERSION", "exit with 3 unless the value has this version; 0: it is missing", AT(if_version), RANGE_ID}
 #define ROW_PAST {"at", 0, "WHEN", "read the history: as it was at this time, such as '10m ago' or '2030-01-31 06:00'", AT(at)}
+#define ROW_DRY_RUN(help) {"dry-run", 0, NULL, help, AT(dry_run)}
 #define ROW_PRINT_VERSION(help) {"print-version", 0, NULL, help, AT(print_version)}
 
 const struct cli_option commands_shared[] = {
@@ -316,7 +317,16 @@ static const struct cli_option ls_options[] = {
 	{0},
 };
 
+static const struct cli_option apply_options[] = {
+	{"delete", 0, NULL, "also remove what DIRECTORY lacks, except ephemeral values", AT(deletes)},
+	{"owners", 0, NULL, "also copy owners and groups; this needs root", AT(owners)},
+	ROW_DRY_RUN("only print the changes"),
+	{0},
+};
+
 static const struct cli_option history_options[] = {
+	{"restore", 0, "WHEN", "make KEY, in one step, as it was at this time, such as '1 hour ago'; what is newer is removed", AT(at)},
+	ROW_DRY_RUN("with --restore: only print the changes"),
 	{"keep", 0, "PERIOD", "keep the changes of this directory at the top of cache/ for so long, with a unit, such as 30d; 0 ends its history",
 		AT(keep_ms), {QUANTITY_DURATION, SECOND_MS, LONGEST_MS, .or_zero = true}},
 	{"max-bytes", 0, "SIZE", "with --keep: drop the oldest changes beyond this size; at first 64M", AT(max_bytes), RANGE_HISTORY_BYTES(SIZE)},
@@ -445,7 +455,9 @@ const struct command commands[] = {
 	{"put", "KEY [VALUE]", "set cache/KEY to VALUE, or to standard input", ctl_put, put_options},
 	{"ls", "[KEY...]", "list the names in cache/, or in these directories of it", ctl_ls, ls_options},
 	{"rm", "KEY", "remove the value, link or empty directory cache/KEY", ctl_rm, rm_options},
-	{"history", "[KEY]", "list who has changed cache/KEY and when; or keep the history of a directory",
+	{"apply", "DIRECTORY KEY", "give cache/KEY the files of a local directory, in one step",
+		ctl_apply, apply_options, NAMES_FILE},
+	{"history", "[KEY]", "list who has changed cache/KEY and when, or undo that; or keep a history",
 		ctl_history, history_options},
 	{"watch", "KEY [-- COMMAND...]",
 		"print the value or directory cache/KEY, or run a command, at each change",

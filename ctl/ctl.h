@@ -61,6 +61,7 @@ struct ctl {
 	bool recursive, prefix;                   /* of `ls` */
 	uint64_t keep_ms, max_bytes, max_entries; /* of `history`, as is the next; or CTL_UNSET */
 	bool forgets;
+	bool dry_run, deletes, owners; /* of `apply` */
 	bool forwards_hup;
 	const char *check;
 	const char *log_file;
@@ -197,6 +198,7 @@ int ctl_get(const struct ctl *ctl);
 int ctl_put(const struct ctl *ctl);
 int ctl_ls(const struct ctl *ctl);
 int ctl_rm(const struct ctl *ctl);
+int ctl_apply(const struct ctl *ctl);
 int ctl_history(const struct ctl *ctl);
 int ctl_value_run(const struct ctl *ctl);
 int ctl_watch(const struct ctl *ctl);

@@ -63,6 +63,7 @@ static const struct example {
 	{"put", "change a setting for all machines", "coordctl put --replace app/limit 100"},
 	{"ls", "list all keys below a directory", "coordctl ls -R app"},
 	{"rm", "remove a setting", "coordctl rm app/limit"},
+	{"apply", "deploy the settings in ./conf, all at once", "coordctl apply ./conf app"},
 	{"history", "keep the changes of a directory for 30 days, and list them",
 		"coordctl history --keep 30d app/ && coordctl history app/"},
 	{"watch", "reload a service now, and after each change in a directory",

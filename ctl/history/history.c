@@ -7,10 +7,11 @@
 
 #include "include/coordfs/history/moment.h"
 #include "ctl/ctl.h"
+#include "ctl/history/past.h"
+#include "ctl/history/restore.h"
 #include "ctl/history/room.h"
 #include "ctl/http/client.h"
 #include "ctl/table.h"
-#include "ctl/when.h"
 
 /* Send a request about the key. Ends the process unless the status is 200. */
 static struct answer ask(struct client *c, const char *path, cJSON *body, const char *key)
@@ -30,22 +31,10 @@ static struct answer ask(struct client *c, const char *path, cJSON *body, const 
 
 /* --- tables ---------------------------------------------------------------------------- */
 
-static uint64_t moment_of(const cJSON *of, const char *field)
-{
-	uint64_t us = 0;
-
-	if (!moment_parse(ctl_text(of, field), &(struct time_context){0}, &us, NULL)) {
-		ctl_fail(CTL_FAILED, ANSWER_UNKNOWN);
-	}
-	return us;
-}
-
 /* A moment of an answer, in the user's zone. */
 static struct moment_text local(const cJSON *of, const char *field)
 {
-	const uint64_t us = moment_of(of, field);
-
-	return moment_print(us, when_zone_at((int64_t)(us / 1000000)).offset_s);
+	return past_local(past_time_of(of, field));
 }
 
 static struct quantity_text number(const cJSON *of, const char *field, enum quantity_type type)
@@ -145,7 +134,7 @@ static void print_histories(const cJSON *histories)
 /* If the history has dropped a part of its oldest change, it lacks the moment before that. */
 static void add_before(struct table *t, const cJSON *row, const cJSON *history)
 {
-	if (moment_of(row, "before") >= moment_of(history, "since")) {
+	if (past_time_of(row, "before") >= past_time_of(history, "since")) {
 		table_add(t, "%s", local(row, "before").text);
 	} else {
 		table_add(t, "-");
@@ -257,8 +246,11 @@ int ctl_history(const struct ctl *ctl)
 	CLEANUP(freep) char *key = ctl->operands[0] != NULL ? xstrdup(ctl_key(ctl)) : NULL;
 	CLEANUP(client_freep) struct client *c = NULL;
 
-	if (sets && ctl->forgets) {
-		ctl_usage("give either --keep or --forget");
+	if (sets + ctl->forgets + (ctl->at != NULL) > 1) {
+		ctl_usage("give only one of --keep, --forget and --restore");
+	}
+	if (ctl->dry_run && ctl->at == NULL) {
+		ctl_usage("--dry-run needs --restore");
 	}
 	if (!sets && (ctl->max_bytes != CTL_UNSET || ctl->max_entries != CTL_UNSET)) {
 		ctl_usage("--max-bytes and --max-entries need --keep");
@@ -266,6 +258,12 @@ int ctl_history(const struct ctl *ctl)
 	if (key == NULL && (sets || ctl->forgets)) {
 		ctl_usage(sets ? "--keep needs a directory, such as app/"
 			       : "--forget needs a key, such as app/password");
+	}
+	if (ctl->at != NULL && key == NULL) {
+		ctl_usage("--restore needs a time and a key, as in --restore '1 hour ago' app/");
+	}
+	if (ctl->at != NULL) {
+		return restore_run(ctl);
 	}
 	if (key != NULL && key[0] != '\0' && key[strlen(key) - 1] == '/') {
 		key[strlen(key) - 1] = '\0';

@@ -1,5 +1,5 @@
 /*
- * past.c - the moment of --at, and the pages of a directory at that moment.
+ * past.c - moments of options and of answers, and the pages of a directory at a moment.
  */
 #include "ctl/history/past.h"
 
@@ -43,6 +43,21 @@ const char *past_moment(const struct ctl *ctl, const char *option)
 		moment = moment_print(parse(ctl, option), 0);
 	}
 	return moment.text;
+}
+
+uint64_t past_time_of(const cJSON *of, const char *field)
+{
+	uint64_t us = 0;
+
+	if (!moment_parse(ctl_text(of, field), &(struct time_context){0}, &us, NULL)) {
+		ctl_fail(CTL_FAILED, ANSWER_UNKNOWN);
+	}
+	return us;
+}
+
+struct moment_text past_local(uint64_t us)
+{
+	return moment_print(us, when_zone_at((int64_t)(us / 1000000)).offset_s);
 }
 
 bool past_next_page(struct client *c, const char *key, const char *moment, struct answer *page)

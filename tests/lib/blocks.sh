@@ -51,12 +51,11 @@ next_moment() {
 	echo "$moment"
 }
 
-# run_with_moment MACHINE NAME MOMENT: the block goes back by an hour, which no test lasts. Its diff may find differences.
-# The machines may have a zone whose offset has seconds, which `date -Is` drops.
+# run_with_moment MACHINE NAME MOMENT: the block goes back by an hour, which no test lasts.
 run_with_moment() {
 	local text
 	text=$(block "$2")
-	at "$1" env TZ=UTC bash -c "${text/1 hour ago/@$3}"
+	at "$1" bash -c "${text/1 hour ago/@$3}"
 }
 
 # run_said MACHINE PAGE COMMAND

@@ -166,6 +166,7 @@ unit_tests = [
   ['input/retry', 'ctl'],
   ['input/endpoints', 'ctl', ['-Wl,--wrap=getaddrinfo,--wrap=freeaddrinfo,--wrap=clock_gettime']],
   ['input/crontab', 'ctl'],
+  ['input/apply_plan', 'ctl'],
   ['input/meter', 'ctl', ['-Wl,--wrap=clock_gettime,--wrap=isatty,--wrap=tcgetattr']],
   ['input/period', 'core', [], ['../../ctl/locks/period.c']],
   ['input/quantity', 'core'],

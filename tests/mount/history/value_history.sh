@@ -67,47 +67,6 @@ a_removed_directory_is_copied_back() {
 	(cd "$(mnt c1)/history" && TZ=UTC ctl history app/ | awk 'NR == 2 { print $1 }' | xargs -I{} find . -maxdepth 1 -name {}) | grep .
 }
 
-run_undo() { # BLOCK DIRECTORY TIME
-	local text
-	text=$(python3 "$SOURCE/tests/lib/manual.py" show "$1" | sed "s#/mnt/coord#$(mnt 1)#g; s#\$(date .*)#$3#; s#/app#/$2#g")
-	TMPDIR=$work bash -c "$text"
-}
-
-# The undo makes more entries than the history has room for.
-the_undo_of_the_guide_works_in_a_full_history() {
-	local block at i
-	for block in history-undo history-copy; do
-		keep "$block" --max-entries 15
-		for i in {0..9}; do
-			ctl put "$block/$i" good
-		done
-		at=$(moment "$block")
-		cp -a "$(value 1 "$block")" "$work/$block"
-		for i in {0..9}; do
-			ctl put "$block/$i" bad
-		done
-		run_undo "$block" "$block" "$at"
-		sync "$(value 1 "$block")"/* # only a stored write makes an entry
-		are_equal "$work/$block" "$(value 2 "$block")"
-		fails_with 'No data available' ls "$(past 1 "$at" "$block")"
-	done
-}
-
-the_undo_of_the_guide_changes_only_what_differs() {
-	local at
-	keep deployed
-	ctl put deployed/conf own
-	ctl put common common
-	ctl put deployed/same same
-	at=$(moment deployed)
-	ln -sf ../common "$(value 2 deployed/conf)"
-	run_undo history-undo deployed "$at"
-	expect_equal common "$(ctl get common)" "the target of the link"
-	expect_equal own "$(ctl get deployed/conf)" "the value that had become a link"
-	expect_equal "$at" "$(moment deployed/same)" "the last change of the other value"
-	ctl history --keep 0 deployed/
-}
-
 sql() { python3 -c 'import sqlite3, sys; print(*sqlite3.connect(sys.argv[1], isolation_level=None).execute(sys.argv[2]))' "$@"; } # FILE STATEMENT
 
 a_reader_of_the_past_gets_its_shared_lock() {
@@ -372,8 +331,6 @@ redis_keeps_former_bytes() {
 run_cases \
 	a_history_that_is_too_small_is_a_warning \
 	a_removed_directory_is_copied_back \
-	the_undo_of_the_guide_works_in_a_full_history \
-	the_undo_of_the_guide_changes_only_what_differs \
 	a_reader_of_the_past_gets_its_shared_lock \
 	each_kind_of_change_is_listed_with_its_author \
 	a_moment_that_is_not_there_is_an_error \

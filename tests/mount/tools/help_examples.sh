@@ -166,6 +166,8 @@ those_of_values_work() {
 	example put
 	prints get '^100$'
 	prints ls '^app/limit$'
+	on 1 sh -c 'mkdir conf && echo on >conf/mode'
+	prints apply '^created +app/mode$'
 	prints history 'complete since'
 	start watch
 	wait_until 10 was_called systemctl reload app

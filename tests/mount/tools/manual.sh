@@ -32,7 +32,7 @@ make_report_due() { # UNIT
 the_archive_the_package_and_a_system_are_made() {
 	make_package
 	"$SOURCE/etc/release/archive.sh" "$BUILD" "$work/downloads"
-	[ -d "$root" ] || make_system systemd-sysv,cron,tzdata,curl,jq,inotify-tools,rsync
+	[ -d "$root" ] || make_system systemd-sysv,cron,tzdata,curl,jq,inotify-tools
 	cp "$work"/downloads/coordfs_*.deb "$root/FILE.deb"
 	in_root apt-get install -y --download-only ./FILE.deb # the machines reach no mirror
 	rm "$root/FILE.deb"
@@ -98,7 +98,7 @@ the_recipes_work_in_a_shell() {
 	run 2 history-keep
 	good=$(next_moment 2)
 	at 1 coordctl put app/limit 5
-	run_with_moment 2 history-undo "$good" | grep -x '> 5'
+	run_with_moment 2 history-undo "$good" | grep -E '^replaced +app/limit$'
 	expect_equal 200 "$(at 3 cat /mnt/coord/cache/app/limit)" "the setting after its undo"
 	run 2 counter
 	run 1 checks

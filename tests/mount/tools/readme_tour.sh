@@ -33,8 +33,11 @@ works_as_printed() { # PAGE
 
 # The lines that begin with "#> " are the output, after that of mount-cluster.sh.
 the_readme_works_as_printed() {
+	local any_moment='s/--restore [0-9T:.+-]* /--restore TIME /'
+
 	works_as_printed README.md >"$work/said"
-	sed -n 's/^#> //p' "$work/tour.sh" >"$work/shown"
+	sed -i "$any_moment" "$work/said"
+	sed -n "$any_moment; s/^#> //p" "$work/tour.sh" >"$work/shown"
 	[ -s "$work/shown" ] || fail "README.md shows no output"
 	tail -n "$(wc -l <"$work/shown")" "$work/said" | diff "$work/shown" -
 	# Of the status, only the head of the table is the same on every machine.
@@ -143,7 +146,8 @@ the_page_of_values_works_as_printed() {
 	enter_demo
 	rm -rf cluster/mnt1/cache/app # the README's, which is root's, as is its history
 	coordctl history --keep 0 app/ || true
-	guide_works values.md 'tour|change|history-keep|counter'
+	mkdir -m 777 conf
+	guide_works values.md 'tour|change|deploy|history-keep|counter'
 	expect_equal 'limit = 200' "$(cat cluster/mnt2/cache/app/conf)" "the replaced value"
 }
 

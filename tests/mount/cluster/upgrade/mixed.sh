@@ -306,6 +306,8 @@ a_history_has_the_changes_of_an_old_client() {
 	at=$(date -Ins)
 	expect_equal first "$(cat "$(mnt 2)/history/$at/kept/x")" "the past"
 	rm -r "$(value c1 kept)"
+	expect_status 125 ctl new 1 history --restore "$at" kept/ 2>"$work/error"
+	grep 'upgrade all' "$work/error"
 	ctl new 1 history --forget kept/none
 	mc stop c1
 	mc start c1

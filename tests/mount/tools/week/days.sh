@@ -121,11 +121,11 @@ a_wrong_setting_is_found_and_undone() {
 	at "$client" coordctl put --replace app/limit $((limit + 1))
 	all_have loaded "$((limit + 1)) .*" "${MOUNTED[@]}"
 	at "$server" coordctl history app/limit | grep " root  *$(hosts_of "$client") .* replaced "
-	run_with_moment "$server" history-undo "$good" | grep -x "> $((limit + 1))"
+	run_with_moment "$server" history-undo "$good" | grep -E '^replaced +app/limit$'
 	all_have loaded "$limit conf$limit" "${MOUNTED[@]}"
 	at "$client" rm -r /mnt/coord/cache/app
 	all_have loaded "$limit" "${MOUNTED[@]}"
-	run_with_moment "$server" history-copy "$good"
+	run_with_moment "$server" history-undo "$good"
 	all_have loaded "$limit conf$limit" "${MOUNTED[@]}"
 	evening
 }

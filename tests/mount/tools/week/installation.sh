@@ -115,7 +115,7 @@ a_package_and_a_system_are_made() {
 	if [ -d "$root" ]; then
 		wait $!
 	else
-		make_system systemd-sysv,cron,tzdata,curl,rsync,nginx,haproxy,prometheus
+		make_system systemd-sysv,cron,tzdata,curl,nginx,haproxy,prometheus
 		wait $!
 		in_root apt-get satisfy -y --no-install-recommends "$(dpkg-deb -f "$work"/downloads/coordfs_*.deb Depends)"
 		in_root systemctl disable nginx haproxy prometheus

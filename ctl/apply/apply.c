@@ -1,0 +1,269 @@
+/*
+ * apply.c - coordctl apply, and the steps that it shares with history --restore.
+ */
+#include "ctl/apply/apply.h"
+
+#include <poll.h>
+#include <unistd.h>
+
+#include "include/coordfs/cache/commit.h"
+#include "common/format.h"
+#include "common/utf8.h"
+#include "ctl/apply/local.h"
+#include "ctl/apply/parts.h"
+#include "ctl/apply/present.h"
+#include "ctl/apply/remote.h"
+#include "ctl/table.h"
+
+#define FOLDER "cache/"
+#define SHOWN_BYTES 8192u /* any key fits */
+/* These are arbitrary. */
+#define TRIES_MS 30000u
+#define PAUSE_MS 10
+#define POLITE_TRIES                                                                               \
+	3u /* then a program that rewrites a value all the time cannot hold up the rest */
+
+char *apply_key(const char *operand)
+{
+	char *key = xstrdup(
+		operand + (strncmp(operand, FOLDER, strlen(FOLDER)) == 0 ? strlen(FOLDER) : 0));
+	const size_t len = strlen(key);
+	CLEANUP(freep) char *names = NULL;
+
+	if (len > 0 && key[len - 1] == '/') {
+		key[len - 1] = '\0';
+	}
+	names = xstrdup(key);
+	for (char *rest = names, *name; (name = strsep(&rest, "/")) != NULL;) {
+		if (name[0] == '\0' || strcmp(name, ".") == 0 || strcmp(name, "..") == 0 ||
+			!utf8_valid(name, strlen(name))) {
+			ctl_usage("%s is no key: give a path below cache/, such as app",
+				table_text(operand, true));
+		}
+	}
+	ctl_progress("nothing has changed");
+	return key;
+}
+
+void apply_fini(struct apply *a)
+{
+	plan_fini(&a->plan);
+	tree_fini(&a->present);
+	tree_fini(&a->wanted);
+}
+
+/* --- comparing ------------------------------------------------------------------------- */
+
+void apply_compare(struct apply *a)
+{
+	static const char *const obstacles[] = {
+		[PLAN_EPHEMERAL] = "this ephemeral value is in the way: end its program first",
+		[PLAN_NOT_UTF8] = "this name is in the way, and is not UTF-8: remove it on a mount",
+		[PLAN_NOT_EMPTY] =
+			"this directory is in the way: --delete replaces it, with all that it has",
+		[PLAN_NO_DIRECTORY] = REMOTE_NO_DIRECTORY,
+	};
+
+	plan_fini(&a->plan);
+	tree_fini(&a->present);
+	a->present = present_read(a->client, a->key, &a->wanted, a->rules.deletes);
+	a->plan = plan_make(&a->wanted, &a->present, a->rules);
+	if (a->plan.obstacle != PLAN_FREE) {
+		remote_fail(a->plan.in_the_way->key, obstacles[a->plan.obstacle]);
+	}
+	if (a->plan.n_counted > CORE_COMMIT_CHANGES_MAX) {
+		remote_fail(
+			a->key, FORMAT(256,
+					"%zu changes are too many for one step: the limit is %u, "
+					"and a new directory counts as one",
+					a->plan.n_counted, CORE_COMMIT_CHANGES_MAX));
+	}
+}
+
+/* --- committing ------------------------------------------------------------------------ */
+
+/* Returns the answer to the last part, or to the first one that has failed. */
+static struct answer send_parts(struct apply *a)
+{
+	struct parts parts = {&a->plan};
+	struct answer answer = {0};
+	bool is_last;
+
+	do {
+		cJSON *body = parts_next(&parts);
+
+		is_last = !ctl_is(body, "more");
+		if (answer.json != NULL) {
+			NEED_MEMORY(cJSON_AddStringToObject(body, "commit",
+					    ctl_text(answer.json, "commit")) != NULL);
+		}
+		answer_fini(&answer);
+		answer = CALL(a->client, "/cache/commit", body);
+	} while (!is_last && answer.status == 200 && answer.json != NULL);
+	if (is_last && answer.result == CALL_UNKNOWN) {
+		ctl_progress("all changes are made, or none: run the command again");
+	} else if (!is_last && answer.status == 200) {
+		ctl_fail(CTL_FAILED, ANSWER_UNKNOWN);
+	}
+	return answer;
+}
+
+/* A comparison finds the other causes of these refusals itself. */
+static bool is_outdated(const struct answer *a)
+{
+	return answer_says(a, "stale") || answer_says(a, "not_empty") || answer_says(a, "is_dir") ||
+	       answer_says(a, "not_dir") || answer_says(a, "ephemeral");
+}
+
+static const char *key_of(const struct apply *a, const struct answer *refusal)
+{
+	return cJSON_HasObjectItem(refusal->json, "key") ? ctl_text(refusal->json, "key") : a->key;
+}
+
+static void await_next_try(struct apply *a, const struct answer *refusal)
+{
+	if (a->n_failed++ == 0) {
+		a->until_ms = ctl_now_ms() + TRIES_MS;
+	}
+	a->rules.insists = a->n_failed >= POLITE_TRIES;
+	if (ctl_now_ms() < a->until_ms) {
+		(void)poll(NULL, 0, PAUSE_MS);
+	} else if (is_outdated(refusal)) {
+		ctl_fail(CTL_STALE,
+			"%s: it changes faster than it can be compared: stop its writer",
+			table_text(key_of(a, refusal), true));
+	} else {
+		remote_fail(a->key, answer_message(refusal));
+	}
+}
+
+/* Would the entry get another owner than the plan wants, if the commit sets none? */
+static bool needs_owner(const struct plan_change *c)
+{
+	const bool inherits = c->present != NULL && c->present->type == c->wanted->type &&
+			      c->wanted->type != TREE_LINK;
+
+	return inherits || c->wanted->uid != geteuid();
+}
+
+/* Go on without owners. false: the plan sets none, so they are not the cause of a refusal. */
+static bool give_up_owners(struct apply *a)
+{
+	for (const struct plan_change *c = a->plan.changes; c < a->plan.changes + a->plan.n_changes;
+		c++) {
+		if (c->sets_owner) {
+			a->rules.owners = false;
+			a->lacks_owners = a->lacks_owners || needs_owner(c);
+		}
+	}
+	return !a->rules.owners;
+}
+
+bool apply_commit(struct apply *a)
+{
+	CLEANUP(answer_fini) struct answer answer = {0};
+
+	if (a->ctl->dry_run) {
+		return true;
+	}
+	answer = send_parts(a);
+	if (is_outdated(&answer) || answer_says(&answer, "no_commit")) {
+		await_next_try(a, &answer);
+		return false;
+	}
+	if (answer_says(&answer, "forbidden") && a->rules.owners && a->owners_are_optional &&
+		give_up_owners(a)) {
+		return false;
+	}
+	remote_need(a->client, &answer, key_of(a, &answer));
+	if (a->plan.n_changes > 0) {
+		ctl_progress("the changes are made");
+	}
+	return true;
+}
+
+/* --- printing -------------------------------------------------------------------------- */
+
+static const char *const deeds[] = {[PLAN_CREATES] = "created",
+	[PLAN_REPLACES] = "replaced",
+	[PLAN_SETS_ATTRIBUTES] = "attributes",
+	[PLAN_REMOVES] = "removed"};
+
+static void print_lines(const struct plan *p)
+{
+	for (const struct plan_change *c = p->changes; c < p->changes + p->n_changes; c++) {
+		const struct tree_entry *e = plan_subject(c);
+		CLEANUP(freep)
+		char *shown = table_text(
+			FORMAT(SHOWN_BYTES, "%s%s", e->key, e->type == TREE_DIRECTORY ? "/" : ""),
+			true);
+
+		(void)printf("%-10s  %s\n", deeds[c->deed], shown);
+	}
+}
+
+static void print_json(const struct plan *p, const char *before)
+{
+	(void)fputs("{\"changes\":[", stdout);
+	for (const struct plan_change *c = p->changes; c < p->changes + p->n_changes; c++) {
+		CLEANUP(freep) char *key = table_text(plan_subject(c)->key, false);
+
+		(void)printf("%s{\"key\":%s,\"change\":\"%s\",\"type\":\"%s\"}",
+			c > p->changes ? "," : "", key, deeds[c->deed],
+			tree_type_name(plan_subject(c)->type));
+	}
+	(void)fputs("],\"spared\":[", stdout);
+	for (size_t i = 0; i < p->n_spared; i++) {
+		CLEANUP(freep) char *key = table_text(p->spared[i]->key, false);
+
+		(void)printf("%s%s", i > 0 ? "," : "", key);
+	}
+	if (before != NULL) {
+		(void)printf("],\"before\":\"%s\"}\n", before);
+	} else {
+		(void)puts("]}");
+	}
+}
+
+void apply_print(const struct apply *a, const char *before)
+{
+	if (a->ctl->json) {
+		print_json(&a->plan, before);
+	} else {
+		print_lines(&a->plan);
+	}
+	(void)fflush(stdout); /* keeps the output in order */
+	for (size_t i = 0; i < a->plan.n_spared; i++) {
+		const struct tree_entry *e = a->plan.spared[i];
+		CLEANUP(freep) char *shown = table_text(e->key, true);
+
+		(void)fprintf(stderr, "coordctl: warning: %s stays as it is now, because %s\n",
+			shown,
+			e->kind == TREE_ERASED
+				? "its former bytes were erased"
+				: "its name is not UTF-8: only a mount can change it");
+	}
+	if (a->lacks_owners) {
+		(void)fputs(
+			"coordctl: warning: owners are not restored, because that takes root or "
+			"an admin token without limits\n",
+			stderr);
+	}
+}
+
+/* --- the command ----------------------------------------------------------------------- */
+
+int ctl_apply(const struct ctl *ctl)
+{
+	CLEANUP(freep) char *key = apply_key(ctl->operands[1]);
+	CLEANUP(client_freep) struct client *c = client_new(ctl->socket);
+	CLEANUP(apply_fini)
+	struct apply a = {ctl, c, key, local_read(ctl->operands[0], key),
+		{.deletes = ctl->deletes, .owners = ctl->owners}};
+
+	do {
+		apply_compare(&a);
+	} while (!apply_commit(&a));
+	apply_print(&a, NULL);
+	return CTL_OK;
+}
