@@ -18,7 +18,7 @@ build too. Prints the ratios new/old, and marks those that are more than a tenth
 part `rewrites`, which pushes beside a program that rewrites a value all the time. Nothing else should run meanwhile.
 
 options:
-  --only PARTS  some of locks,queues,rewrites,lists,values,commands; default all
+  --only PARTS  some of locks,queues,rewrites,lists,values,replace,commands; default all
   --rounds N    default 10, which take seven minutes. With an even number, each version is first equally often
   --ms N        the time of each measure but that of the 12 clients of values; default 250
   --nodes N     servers of each cluster; default 3
@@ -32,13 +32,13 @@ TEXT
 LIST_LINES=100000
 CALLS=50 # also jobs and files
 
-only=locks,queues,rewrites,lists,values,commands
+only=locks,queues,rewrites,lists,values,replace,commands
 rounds=10
 ms=250
 nodes=3
 port=7601
 base=/var/tmp
-declare -A programs
+declare -A programs first_ports
 
 cleanup() {
 	local who
@@ -53,6 +53,7 @@ cleanup() {
 up() {
 	local size
 
+	first_ports[$1]=$2
 	for size in "-n 1" "-n $nodes --clients 1"; do
 		# shellcheck disable=SC2086 # several words
 		"$SOURCE/mount-cluster.sh" up --dir "$work/$1" $size --port "$2" --http-port $(($2 + 16)) \
@@ -60,15 +61,16 @@ up() {
 	done
 }
 
-# both COMMAND...: records the command for each cluster, with $who, $mounts and $client set for it.
+# both COMMAND...: records the command for each cluster, with $who, $mounts, $client and $http_port set for it.
 both() {
-	local who client
+	local who client http_port
 	local -a order=(old new) mounts
 
 	[ $((round % 2)) = 0 ] || order=(new old)
 	for who in "${order[@]}"; do
 		mounts=("$work/$who"/mnt[0-9]*)
 		client=$work/$who/mntc1
+		http_port=$((first_ports[$who] + 16))
 		record "$@"
 	done
 }
@@ -123,6 +125,16 @@ round_values() {
 
 repeat() { for _ in $(seq $CALLS); do "$@" || return; done; }
 
+replace() { # CLIENTS
+	seq "$http_port" $((http_port + nodes - 1)) | xargs "$build/bench/bench-commits" replace -c "$1" -n "$who" -s "${ms}e-3"
+}
+
+round_replace() {
+	both replace 1
+	both replace 16
+	both timed put_replace $CALLS repeat coordctl put --replace replaced x
+}
+
 unpack() { mkdir "$client/cache/$round" && tar -x -f "$work/files.tar" -C "$client/cache/$round"; }
 
 round_commands() {
@@ -149,7 +161,7 @@ main() {
 	parse_options "rounds|ms|nodes|port" "${@:2}"
 	work_make "$base"
 	note "building"
-	build_release bench-{mount,queue,values}
+	build_release bench-{commits,mount,queue,values}
 	programs[new]=$build
 	seq $LIST_LINES >"$work/list"
 	mkdir "$work/files"

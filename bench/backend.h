@@ -3,11 +3,12 @@
  *
  * A program is one load generator, linked with one backend:
  *
- *                      values.c   queue.c   peers/locks.c
+ *                      values.c   queue.c   peers/locks.c   commits.c
  *     values_files.c      x
  *     queue_files.c                  x
+ *     commits_http.c                                            x
  *     peers/redis.c       x          x            x
- *     peers/etcd.c        x                       x
+ *     peers/etcd.c        x                       x             x
  *     peers/nats.c                   x
  *
  * Each function waits for the system's answer, and ends the process if the system fails.
@@ -20,13 +21,15 @@
 #define VALUES_MAX 1000 /* arbitrary */
 #define VALUE_BYTES 1024
 #define MESSAGE_BYTES 100
+#define COMMIT_VALUES 16
+#define COMMIT_VALUE_BYTES 100
 
 /* Describes PLACE in --help. */
 extern const char backend_place[];
 
 struct connection;
 
-/* Ends a connection of queue_open() or lock_open(). */
+/* Ends a connection of queue_open(), lock_open() or commit_open(). */
 void backend_close(struct connection *c);
 
 /* Creates and opens all values, so that only reads and writes are measured. To be called by one
@@ -45,5 +48,12 @@ void queue_take(struct connection *c);
 struct connection *lock_open(const char *place, const char *name);
 void lock_acquire(struct connection *c);
 void lock_release(struct connection *c);
+
+/* Each client has values of its own. */
+struct connection *commit_open(const char *place, unsigned client);
+/* Replaces COMMIT_VALUES values in one durable step. */
+void commit_values(struct connection *c);
+/* Replaces one value, durably. */
+void commit_one_value(struct connection *c);
 
 #endif

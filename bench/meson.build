@@ -29,6 +29,9 @@ executable('bench-mount', 'mount.c', dependencies: dep_bench)
 executable('bench-queue', 'queue.c', 'queue_files.c', dependencies: dep_bench)
 executable('bench-values', 'values.c', 'values_files.c', dependencies: dep_bench)
 
+# Clients of the HTTP API.
+executable('bench-commits', 'commits.c', 'commits_http.c', dependencies: [dep_bench, dep_curl])
+
 # The same clients for other systems: see backend.h.
 foreach name, load : {'locks': 'peers/locks.c', 'queue': 'queue.c', 'values': 'values.c'}
   executable('bench-@0@-redis'.format(name), load, 'peers/redis.c', dependencies: [dep_bench, dep_hiredis])
@@ -45,7 +48,7 @@ etcd_pb = custom_target('etcd.pb-c',
   command: [protoc_c, '--proto_path=@CURRENT_SOURCE_DIR@/peers', '--c_out=@OUTDIR@', '@INPUT@'])
 # Generated code is compiled apart, without our warnings.
 lib_etcd = static_library('etcd', etcd_pb, dependencies: dep_protobuf, c_args: ['-w'])
-foreach name, load : {'locks': 'peers/locks.c', 'values': 'values.c'}
+foreach name, load : {'commits': 'commits.c', 'locks': 'peers/locks.c', 'values': 'values.c'}
   executable('bench-@0@-etcd'.format(name), load, 'peers/etcd.c', etcd_pb[1],
     link_with: lib_etcd, dependencies: [dep_bench, dep_curl, dep_protobuf])
 endforeach

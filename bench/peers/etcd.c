@@ -1,5 +1,5 @@
 /*
- * etcd.c - values and locks of an etcd cluster: see backend.h.
+ * etcd.c - values, transactions and locks of an etcd cluster: see backend.h.
  *
  * The clients speak gRPC, as etcd's own do: the JSON gateway would add its time to that of etcd.
  * Each client has a connection of its own. Reads are linearizable. Locks are those of etcd's lock
@@ -28,6 +28,7 @@ struct connection {
 	struct curl_slist *headers; /* owned */
 	const char *port;           /* borrowed */
 	struct frame answer;
+	unsigned client;
 	char *lock; /* owned */
 	int64_t lease;
 	Etcd__Locked *held; /* owned; NULL: the lock is not held */
@@ -92,7 +93,8 @@ static void call(struct connection *c, const char *method, const ProtobufCMessag
 	uint32_t len;
 	CURLcode rc;
 
-	f.len = protobuf_c_message_pack(request, f.bytes + HEAD_BYTES); /* at most one value */
+	f.len = protobuf_c_message_pack(
+		request, f.bytes + HEAD_BYTES); /* a value or a commit fits */
 	len = htonl((uint32_t)f.len);
 	memcpy(f.bytes + 1, &len, sizeof len);
 	(void)snprintf(url, sizeof url, "http://127.0.0.1:%d/%s", atoi(c->port), method);
@@ -172,6 +174,48 @@ void values_write(struct connection *c, unsigned value)
 	put.key = bytes_of(key);
 	put.value = (ProtobufCBinaryData){sizeof zeros, zeros};
 	call(c, "etcdserverpb.KV/Put", &put.base);
+}
+
+/* --- transactions --------------------------------------------------------------------------- */
+
+struct connection *commit_open(const char *place, unsigned client)
+{
+	struct connection *c = connect_to(place);
+
+	c->client = client;
+	return c;
+}
+
+static void transact(struct connection *c, unsigned n_values)
+{
+	static uint8_t zeros[COMMIT_VALUE_BYTES];
+	Etcd__Txn__Op ops[COMMIT_VALUES], *list[COMMIT_VALUES];
+	Etcd__Txn txn = ETCD__TXN__INIT;
+	Etcd__Put puts[COMMIT_VALUES];
+	char keys[COMMIT_VALUES][32];
+
+	for (unsigned i = 0; i < n_values; i++) {
+		(void)snprintf(keys[i], sizeof keys[i], "commit-%u/%u", c->client, i);
+		etcd__put__init(&puts[i]);
+		puts[i].key = bytes_of(keys[i]);
+		puts[i].value = (ProtobufCBinaryData){sizeof zeros, zeros};
+		etcd__txn__op__init(&ops[i]);
+		ops[i].put = &puts[i];
+		list[i] = &ops[i];
+	}
+	txn.n_success = n_values;
+	txn.success = list;
+	call(c, "etcdserverpb.KV/Txn", &txn.base);
+}
+
+void commit_values(struct connection *c)
+{
+	transact(c, COMMIT_VALUES);
+}
+
+void commit_one_value(struct connection *c)
+{
+	transact(c, 1);
 }
 
 /* --- locks ---------------------------------------------------------------------------------- */

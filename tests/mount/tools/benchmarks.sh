@@ -86,6 +86,12 @@ the_costs_of_a_history_are_measured() {
 	figure_is history 'x > 0'
 }
 
+a_commit_has_sixteen_values() {
+	measure commit_2c_rate "$BUILD/bench/bench-commits" commit -c 2 $((port + 16)) $((port + 17))
+	expect_equal 1600 "$(cat "$(mnt 3)"/cache/commit-1/* | wc -c)" "the bytes of one client"
+	measure replace_1c_rate "$BUILD/bench/bench-commits" replace $((port + 16))
+}
+
 a_quota_is_set_and_leaves_nothing_behind() {
 	local pid before group
 
@@ -187,7 +193,8 @@ etcd_is_measured() {
 	run "$BUILD/bench/bench-locks-etcd" lock -c 3 "${server_ports[@]}" &&
 		figure_is lock_3c_rate 'x > 0' && [ "$(etcd_keys lock- lock.)" = 0 ] &&
 		run "$BUILD/bench/bench-values-etcd" -c 2 "${server_ports[@]}" &&
-		figure_is value_miss_p50 'x > 0' && [ "$(etcd_keys value- value.)" = 1000 ]
+		figure_is value_miss_p50 'x > 0' && [ "$(etcd_keys value- value.)" = 1000 ] &&
+		run "$BUILD/bench/bench-commits-etcd" commit -c 2 "${server_ports[@]}" && [ "$(etcd_keys commit- commit.)" = 32 ]
 }
 
 # The package is not installed, because that would leave a service running.
@@ -204,7 +211,7 @@ clients_of_etcd_leave_what_they_should() {
 }
 
 run_cases a_contended_lock_changes_its_holder costs_are_counted_for_each_role events_and_their_costs_are_measured \
-	the_costs_of_a_history_are_measured a_quota_is_set_and_leaves_nothing_behind rounds_with_steal_are_left_out ratios_are_those_of_one_round \
+	the_costs_of_a_history_are_measured a_commit_has_sixteen_values a_quota_is_set_and_leaves_nothing_behind rounds_with_steal_are_left_out ratios_are_those_of_one_round \
 	a_crowd_is_as_many_clients clients_of_redis_leave_what_they_should each_push_to_redis_with_replicas_waits_for_a_second_copy \
 	a_server_starts_without_the_data_of_the_last_round a_server_of_another_program_is_not_measured \
 	a_refusal_ends_a_client_with_the_reason clients_of_etcd_leave_what_they_should
