@@ -77,14 +77,28 @@ static const struct problem_row rows[PROBLEMS_] = {
 		.see = "reference/machines.md#a-client-must-reach-several-servers"},
 	[PROBLEM_CATCHING_UP] = {"catching_up", "node", "node", PROBLEM_WARNING, SEEN_BY_ALL,
 		"CoordfsNodeBehind", "5m", "is catching up",
-		"wait. If there is no progress, check its disk and its link to the leader",
+		"wait. If it stays behind, check its disk and its link to the leader",
 		.cause = "a member receives a snapshot, or is 3 seconds behind, as with a slow "
-			 "link or a frozen disk"},
+			 "link or a slow disk"},
+	[PROBLEM_NOT_STORING] = {"not_storing", "node", "node", PROBLEM_CRITICAL, SEEN_BY_ALL,
+		"CoordfsNotStoring", "0s", "runs, but stores no entries of the log",
+		"check its disk, its log, and its link to the leader, also with large packets. "
+		"Stop no other server meanwhile",
+		.cause = "a member runs and lacks entries, but has confirmed nothing for 10 "
+			 "seconds, or no part of a snapshot for a minute. `disk_hangs` replaces it",
+		.see = "reference/monitoring.md#how-many-servers-may-fail"},
 	[PROBLEM_CLOCK] = {"clock", "clock", "node", PROBLEM_WARNING, SEEN_BY_ALL,
 		"CoordfsClockWrong", "5m", "the clock is off the cluster's time",
 		"run NTP on that machine",
 		.cause = "the wall clock of a server or client is more than 2 seconds off the "
 			 "cluster's time"},
+	[PROBLEM_DISK_HANGS] = {"disk_hangs", "disk", "node", PROBLEM_CRITICAL, SEEN_BY_MACHINE,
+		"CoordfsDiskHangs", "0s", "the disk with the data hangs: writes do not end",
+		"look for errors of that disk in `dmesg`, and for a frozen file system. Repair "
+		"the disk or replace the node, and stop no other server meanwhile",
+		.cause = "a server has waited for 5 seconds for a write of its log, although its "
+			 "disk has room",
+		.see = "reference/monitoring.md#how-many-servers-may-fail"},
 	[PROBLEM_DISK_FULL] = {"disk_full", "disk", "node", PROBLEM_CRITICAL, SEEN_BY_MACHINE,
 		"CoordfsDiskLow", "0s", "the disk with the data is full: changes may be refused",
 		"make room on that disk, but delete nothing below --dir",
@@ -426,17 +440,20 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"CoordfsQueueStuck", "5m", "nobody finishes its messages",
 		"start a worker. If workers hang, end them, or give the queue a timeout that is "
 		"longer than any job, as with `coordctl queue set --timeout 1h NAME`",
-		.cause = "a message has waited for `--worry-after` (2 minutes), and the queue has "
-			 "no reader, or it has no `timeout` and every worker has been on one job "
-			 "for ten times that long. A queue that waits for its `rate` is not stuck"},
+		.cause =
+			"jobs have waited for `--worry-after` (2 minutes), while none was done and "
+			"none has been running all that time. Only a pause or a slow `rate` "
+			"excuses that. Or the queue has no `timeout`, and every worker has been "
+			"on one job for ten times that long",
+		.see = "reference/monitoring.md#whether-jobs-get-done"},
 	[PROBLEM_QUEUE_FAILING] = {"queue_failing", "queue", "queue", PROBLEM_WARNING, SEEN_BY_ALL,
 		"CoordfsQueueFailing", "1m", "its jobs fail, and none succeeds",
 		"repair the workers, or what they need. To save the attempts of the jobs "
 		"meanwhile, run `coordctl queue pause NAME`",
-		.cause = "a queue that is not paused has had failures and no success for "
-			 "`--worry-after`. One bad job counts only if others wait behind it. "
-			 "While a job is in flight, the failures must have gone on for that long. "
-			 "`coordctl status` shows the last reason",
+		.cause =
+			"no job was done for `--worry-after`, and jobs have failed or were put "
+			"off in that time. A run that was lost with its coordd is no failure here. "
+			"`coordctl status` shows the last reason",
 		.see = "guide/jobs.md#jobs-that-keep-failing"},
 	[PROBLEM_QUEUE_PAUSED] = {"queue_paused", "queue", "queue", PROBLEM_WARNING, SEEN_BY_ALL,
 		"CoordfsQueuePaused", "1h", "is paused, and messages wait",

@@ -921,7 +921,6 @@ void value_set_dir_attr(struct state *s, struct value *dir, const Wire__ValueSet
 
 struct value *value_find(const struct state *s, uint64_t file);
 struct value *value_child(const struct state *s, uint64_t dir, struct core_name name);
-tally_name_fn value_name_in_tally;
 /* Add the root and the stage. */
 void value_table_init(struct state *s);
 /* Add a value without a name. Its number is the largest so far. */
