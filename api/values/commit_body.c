@@ -47,7 +47,6 @@ static const struct field_rule write_rules[] = {
 	{"mode", TEXT(1, 4), "permissions such as \"0640\""},
 	{"uid", NUMBER(RANGE_COUNT(UINT32_MAX - 1)), "the owner"},
 	{"gid", NUMBER(RANGE_COUNT(UINT32_MAX - 1)), "the group"},
-	{"ttl", NUMBER(RANGE_VALUE_TTL), "the time without a change that removes the value"},
 	{0}};
 static const struct field_rule remove_rules[] = {KEY, {0}};
 /* clang-format on */
@@ -239,16 +238,11 @@ static bool read_attr(const struct reader *r, const struct fields *f, struct cor
 	}
 	w->set = (mode != NULL && w->type != CORE_COMMIT_LINK ? CORE_CACHE_SET_MODE : 0) |
 		 (fields_has(f, "uid") ? CORE_CACHE_SET_UID : 0) |
-		 (fields_has(f, "gid") ? CORE_CACHE_SET_GID : 0) |
-		 (fields_has(f, "ttl") ? CORE_CACHE_SET_TTL : 0);
+		 (fields_has(f, "gid") ? CORE_CACHE_SET_GID : 0);
 	w->attr = (struct core_cache_attr){
 		.mode = mode != NULL ? (uint32_t)strtoul(mode->text, NULL, 8) : 0,
 		.uid = (uint32_t)fields_value(f, "uid"),
-		.gid = (uint32_t)fields_value(f, "gid"),
-		.ttl_ms = fields_value(f, "ttl")};
-	if (fields_has(f, "ttl") && w->type != CORE_COMMIT_VALUE) {
-		return bad_field(r, "ttl", "only a value has a 'ttl'");
-	}
+		.gid = (uint32_t)fields_value(f, "gid")};
 	if (((w->set & (CORE_CACHE_SET_UID | CORE_CACHE_SET_GID)) != 0 || w->attr.mode > plain) &&
 		!commit_is_of_operator(r->api, r->request)) {
 		return api_forbid(r->request, "'uid', 'gid' and the set-id bits of a value take "
