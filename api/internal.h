@@ -464,6 +464,8 @@ uint64_t held_lease_ms(struct api *a, struct http_request *r, const struct field
 api_handler api_cache_commit;
 /* The caller, without `may`. */
 struct core_commit_user api_commit_user(const struct api *a, const struct http_request *r);
+/* Give up the commits in parts that tokens have begun. */
+void api_commits_review(struct api *a);
 void api_commits_close(struct api *a);
 
 /* --- answers to reads (readout.c) -------------------------------------------------------- */

@@ -50,6 +50,7 @@ void api_review(struct api *a)
 	api_locks_review(a);
 	api_leases_review(a);
 	api_queues_review(a);
+	api_commits_review(a);
 	for (size_t i = 0; i < a->credentials.n_tokens; i++) {
 		note_expiry(a, &a->credentials.tokens[i], &next_ms);
 	}

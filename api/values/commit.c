@@ -26,6 +26,7 @@ struct api_commit {
 	struct core_commit *commit; /* owned; NULL: it has not begun */
 	struct api_user user;
 	uint64_t id;       /* in api->commits; 0: it has only one part */
+	bool is_outdated;  /* its token may have lost the rights to earlier parts */
 	struct due due;    /* between two parts */
 	UT_hash_handle hh; /* api->commits */
 
@@ -356,7 +357,9 @@ static struct api_commit *find(const struct api *a, struct api_user user, uint64
 {
 	struct api_commit *c = TABLE_FIND(a->commits, id);
 
-	return c != NULL && c->request == NULL && is_same_caller(c->user, user) ? c : NULL;
+	return c != NULL && c->request == NULL && !c->is_outdated && is_same_caller(c->user, user)
+		       ? c
+		       : NULL;
 }
 
 /* Ordinary users cannot keep operators out. */
@@ -425,6 +428,18 @@ void api_cache_commit(struct api *a, struct http_request *r, const struct fields
 		c->renewal = core_lease_renew(a->o.core, &c->body.lease, false, on_leased, c);
 	} else {
 		take_part(c);
+	}
+}
+
+void api_commits_review(struct api *a)
+{
+	struct api_commit *c, *next;
+
+	HASH_ITER (hh, a->commits, c, next) {
+		c->is_outdated = c->user.bearer != 0;
+		if (c->is_outdated && c->request == NULL) {
+			commit_free(c);
+		}
 	}
 }
 

@@ -144,6 +144,17 @@ an_abort_and_a_crash_leave_nothing_staged() {
 	wait_until 15 parts_are 0
 }
 
+a_change_of_tokens_ends_a_commit_in_parts() {
+	local token id count
+	count=$(n_values)
+	token=$(post_body 1 /token/create/http '{"name":"team","role":"work"}' | jq -r .token)
+	id=$(api 1 /cache/commit -H "Authorization: Bearer $token" -d '{"more":true,"write":[{"key":"late","value":"1"}]}' | head -n 1 | jq -e .commit)
+	post_body 1 /token/create/http '{"name":"other","role":"work"}' >"$work/other"
+	wait_until 10 values_are "$count"
+	answers 409 '.error == "no_commit"' api 1 /cache/commit -H "Authorization: Bearer $token" -d "{\"commit\":$id}"
+	absent "$(value 1 late)"
+}
+
 # Checks V37. The readers go through the keys in both directions.
 readers_on_mounts_never_see_half_of_a_commit() {
 	local i machine readers=()
@@ -198,4 +209,5 @@ run_cases \
 	a_watcher_gets_what_mv_would_give_it \
 	a_replacement_makes_one_entry_and_no_other_name \
 	a_step_has_a_limit_and_a_new_directory_has_none \
+	a_change_of_tokens_ends_a_commit_in_parts \
 	an_abort_and_a_crash_leave_nothing_staged
