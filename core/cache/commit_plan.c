@@ -299,7 +299,7 @@ static void plan_condition(struct planner *p, struct commit_condition *c)
 static bool removes(const struct commit_change *c, const struct place *at)
 {
 	return c->removes && at->is.file != 0 && !at->is.hidden &&
-	       !core_ephemeral_is_empty(&at->is);
+	       (c->deed != COMMIT_ONLY_REMOVES || !core_ephemeral_is_empty(&at->is));
 }
 
 /* The names in a directory have come before. */
