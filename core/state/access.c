@@ -334,11 +334,26 @@ static uint64_t staged_by_token(const struct state *s, const Wire__Command *cmd)
 		       : stage_bytes_of_token(s, cmd->session, cmd->value_stage->stage);
 }
 
+/* What is free for certain when the name goes. */
 static uint64_t bytes_named(const struct state *s, uint64_t dir, ProtobufCBinaryData name)
 {
 	const struct value *v = value_child(s, dir, name_of(name));
 
-	return v != NULL && !v->directory ? v->tally.own : 0;
+	if (v == NULL || v->directory) {
+		return 0;
+	}
+	return v->rare->n_further > 0 ? VALUE_OVERHEAD : v->tally.own;
+}
+
+static bool is_also_removed(const Wire__ValueCommit *w, const Wire__ValuePut *put)
+{
+	for (size_t i = 0; i < w->n_removals; i++) {
+		if (w->removals[i]->dir == put->dir &&
+			tally_order(name_of(w->removals[i]->name), name_of(put->name)) == 0) {
+			return true;
+		}
+	}
+	return false;
 }
 
 /* Other writes may have taken the room since the values were staged. */
@@ -347,9 +362,14 @@ static bool commit_has_room(const struct state *s, const struct rights *r, const
 	const Wire__ValueCommit *w = cmd->value_commit;
 	uint64_t added = 0, freed = 0;
 
+	if (!commit_is_small(s, w)) {
+		return true; /* it is refused for that */
+	}
 	for (size_t i = 0; i < w->n_puts; i++) {
 		added += w->puts[i]->bytes; /* the commit fails if that is wrong */
-		freed += bytes_named(s, w->puts[i]->dir, w->puts[i]->name);
+		if (!is_also_removed(w, w->puts[i])) {
+			freed += bytes_named(s, w->puts[i]->dir, w->puts[i]->name);
+		}
 	}
 	for (size_t i = 0; i < w->n_removals; i++) {
 		freed += bytes_named(s, w->removals[i]->dir, w->removals[i]->name);

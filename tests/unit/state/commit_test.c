@@ -312,6 +312,24 @@ static void a_quota_counts_what_is_staged(void **state)
 	commit(f, ST_OK);
 }
 
+static void a_quota_counts_a_removed_and_written_name_once(void **state)
+{
+	struct state_fixture *f = *state;
+	struct rights r = {.quota = 4 * VALUE_OVERHEAD + 10};
+
+	make_app(f);
+	assert_null(rights_add(&r, "write:cache/app/"));
+	token = &r;
+	stage(f, 1, "", "1");
+	stage(f, 2, "", "2");
+	create(f, "app/meanwhile");
+	create(f, "app/too");
+	take_away(f, "app/a");
+	put(f, 1, "app/a");
+	put(f, 2, "app/d");
+	commit(f, ST_NO_SPACE);
+}
+
 #define NAMES 5000u
 
 static void stage_tree(struct state_fixture *f)
@@ -360,6 +378,7 @@ int main(void)
 		unit_test_with_state(no_other_command_finds_a_staged_value),
 		unit_test_with_state(staged_values_are_in_a_snapshot_and_go_with_their_process),
 		unit_test_with_state(a_quota_counts_what_is_staged),
+		unit_test_with_state(a_quota_counts_a_removed_and_written_name_once),
 		unit_test_with_state(a_large_tree_takes_short_steps),
 	};
 
