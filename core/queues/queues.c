@@ -59,9 +59,9 @@ void queues_session_event(struct node *n, const struct session *s, enum session_
 		timers_forget_all(n);
 	} else if (has_lost_pops(s, what)) {
 		owner_session_gone(n, s->node);
-		if (node_leads(n)) {
-			sweep_soon(n); /* that node may have left things in the store */
-		}
+	}
+	if (what != SESSION_OPENED && node_leads(n)) {
+		sweep_soon(n); /* the former process may have left things in the store */
 	}
 	queues_view_changed(n);
 }

@@ -129,18 +129,19 @@ a_large_value_comes_in_pieces_and_goes_to_redis() {
 
 # Checks V40.
 an_abort_and_a_crash_leave_nothing_staged() {
-	local count id
+	local count id node
 	head -c 100000 /dev/urandom >"$work/large"
 	count=$(n_values)
-	id=$(piece 2 0)
+	node=$(($(leader 1) % 3 + 1)) # an election would begin a sweep anyway
+	id=$(piece $node 0)
 	values_are $((count + 1))
-	answers 200 .done commit 2 "{\"commit\":$id,\"abort\":true}"
+	answers 200 .done commit $node "{\"commit\":$id,\"abort\":true}"
 	wait_until 10 values_are "$count"
-	id=$(piece 2 0)
-	mc kill 2
-	mc start 2
+	id=$(piece $node 0)
+	mc kill $node
+	mc start $node
 	wait_until 20 values_are "$count"
-	answers 409 '.error == "no_commit"' commit 2 "{\"commit\":$id}"
+	answers 409 '.error == "no_commit"' commit $node "{\"commit\":$id}"
 	wait_until 15 parts_are 0
 }
 
