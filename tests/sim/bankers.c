@@ -426,7 +426,7 @@ static void wakes(struct sim *s, struct sim_event *e)
 	} else if (!s->values->ending) {
 		b->does = rules_only_read(s, b->node)
 				  ? AUDITS
-				  : rng_weighted(r, weights, ARRAY_SIZE(weights));
+				  : (unsigned)rng_weighted(r, weights, ARRAY_SIZE(weights));
 		b->from = (unsigned)rng_below(r, ACCOUNTS);
 		b->to = (b->from + 1 + (unsigned)rng_below(r, ACCOUNTS - 1)) % ACCOUNTS;
 		b->n_read = 0;
