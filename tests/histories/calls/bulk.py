@@ -1,5 +1,7 @@
 """Writes values and jobs that are large enough for Redis, and reads each on any machine a little later."""
 
+import shutil
+
 from calls.caller import Caller
 from rig.http import HttpError, request
 from rig.system import now
@@ -44,4 +46,6 @@ class Bulk(Caller):
                 raise HttpError(f"{status} {answer.get('error')}")
 
     def finish(self):
+        """The status reports lost bytes until their jobs and values are removed."""
         self.coordctl("queue", "purge", QUEUE)
+        shutil.rmtree("cache/bulk")
