@@ -16,9 +16,9 @@
 
 #include "core/base/base.h"
 
-#define FRESH_PROOF_EVERY_MS UINT64_C(500) /* a probe of Kubernetes waits for a second by default  \
-					    */
-#define FRESH_PROOF_WAIT_MS UINT64_C(2500) /* less than the timeout of the Helm chart's probes */
+/* A probe of Kubernetes waits for a second by default, and that of the Helm chart for three. */
+#define FRESH_PROOF_EVERY_MS UINT64_C(500)
+#define FRESH_PROOF_WAIT_MS UINT64_C(2500)
 
 void fresh_proof_init(struct node *n);
 void fresh_proof_fini(struct node *n);
