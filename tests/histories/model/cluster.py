@@ -52,10 +52,11 @@ def misses_a_lost_value(h, call):
     return call.error == "ENOENT" and is_change and h.harmed(call.machine, 0, call.end, LOSES_WRITES)
 
 
-def nacks_an_overdue_job(h, call):
-    """After its timeout, a job may have died or been done. There is then nothing to give back."""
+def nacks_a_job_that_has_left(h, call):
+    """After its timeout, a job may have died or been done, and a purge removes it. There is nothing to give back."""
     return call.op == "settle" and call.how == "nack" and call.error == "ENODATA" and any(
-        take.id == call.take and job.is_overdue(take, call.end) for job in jobs_of(h) for take in job.takes)
+        take.id == call.take and (job.is_overdue(take, call.end) or job.may_be_purged(before=call.end))
+        for job in jobs_of(h) for take in job.takes)
 
 
 def may_have_timed_out(h, call):
@@ -75,7 +76,8 @@ def calls_fail_only_during_faults(h):
         span = call.since - AFTERMATH_S, call.end
         if h.judges(call, C2=h.harmed(call.machine, *span, [OUTAGE]),
                     C11=h.harmed(call.machine, *span) or call.remote and h.harmed_a_server(*span),
-                    V6=reports_a_loss(h, call), V5=misses_a_lost_value(h, call), J17=nacks_an_overdue_job(h, call),
+                    V6=reports_a_loss(h, call), V5=misses_a_lost_value(h, call),
+                    J17=nacks_a_job_that_has_left(h, call),
                     L22=is_renewed_late(call), C10=may_have_timed_out(h, call)) and call.error:
             yield Finding(f"{call.op} has failed with {call.error}", [call], f"{call.op} {call.error.split(':')[0]}")
     for fault in h.faults:

@@ -56,9 +56,9 @@ class Job:
     def verdicts(self, *verdicts):
         return [t for t in self.takes if t.settle and t.settle.verdict in verdicts and not t.settle.refused]
 
-    def may_be_purged(self):
+    def may_be_purged(self, before=float("inf")):
         return any(self.push.began < (purge.end if purge.ok else self.h.settled(purge))
-                   for purge in self.h.calls("purge") if purge.queue == self.push.queue)
+                   for purge in self.h.calls("purge") if purge.queue == self.push.queue and purge.began < before)
 
     def is_overdue(self, take, moment):
         return 0 < self.settings.get("timeout", 0) < moment - take.began + CLOCK_S
