@@ -66,12 +66,45 @@ a_frozen_disk_does_not_block_the_node() {
 	job=$!
 	comes_true $((3000 * SLOW)) test -e "$work/answered" || job=""
 	can_spare_no_voter 2 || job=""
-	comes_true $((20000 * SLOW)) reports 2 disk_hangs 'disk: on node 1, the disk with the data hangs' || job=""
+	(
+		appears 2 disk_hangs 'disk: on node 1, the disk with the data hangs'
+	) || job=""
 	fsfreeze -u "$cluster/node1"
 	[ -n "$job" ] || fail "the node has waited for its disk, or the status or /readyz does not report it"
 	wait "$job"
 	goes 2 disk_hangs
 	wait_until 20 report_on "$cluster/node2" readyz
+}
+
+mc_ext4() { "$SOURCE/mount-cluster.sh" "$1" --dir "$work/ext4" "${@:2}"; }
+
+# On a full disk, a node takes a write that does not end for one that waits for room. So only the leader can tell.
+# A frozen xfs is never full, because it gives up its reserve.
+a_full_disk_that_freezes_stores_nothing() {
+	local disk=$work/ext4/node1 other=$work/ext4/node2 rc=0
+
+	mkdir -p "$disk"
+	truncate -s 256M "$work/ext4.image"
+	mkfs.ext4 -q -m 0 "$work/ext4.image"
+	mount -o loop "$work/ext4.image" "$disk"
+	rmdir "$disk/lost+found"
+	ln -s "$work/ext4.log" "$disk/coordd.log"
+	mc_ext4 up -n 3 --port $((port + 8)) --http-port $((port + 24))
+	expect_failure cp /dev/zero "$disk/ballast"
+	sync -f "$disk"
+	cp /dev/zero "$disk/rest" || true # it may be full already
+	wait_until 20 reports "$other" disk_full 'disk: on node 1, '
+	fsfreeze -f "$disk"
+	(
+		coordctl --socket "$other/http.sock" queue push pushed job || exit
+		appears "$other" not_storing 'node 1: runs, but has stored nothing'
+	) || rc=$?
+	fsfreeze -u "$disk"
+	rm -f "$disk/ballast" "$disk/rest"
+	[ "$rc" = 0 ] || fail "the status does not report it"
+	goes "$other" not_storing
+	mc_ext4 down
+	wait_until 5 umount "$disk"
 }
 
 mc2() { "$SOURCE/mount-cluster.sh" "$1" --dir "$work/btrfs" "${@:2}"; }
@@ -110,5 +143,6 @@ the_file_systems_are_left_by_all() {
 run_cases \
 	each_node_comes_back_with_what_was_committed \
 	a_frozen_disk_does_not_block_the_node \
+	a_full_disk_that_freezes_stores_nothing \
 	a_node_on_a_full_btrfs_goes_on \
 	the_file_systems_are_left_by_all
