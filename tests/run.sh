@@ -79,7 +79,7 @@ environment:
   COORDFS_EXPECTED_SKIPS  a file such as .ci/expected-skips: a skip for any other reason is a failure
   COORDFS_SLOT      mount tests choose ports by it: another number for each run at the same time (default 0)
   COORDFS_JOBS      so many mount tests run at a time (default: three more than there are processors, five
-                    more in a whole suite, at most 32)
+                    more in a whole suite, at most 32; in "long" up to twice as many while processors are idle)
   COORDFS_SLOW      the limits of the mount tests are multiplied by it (default: about 4 for each test that shares
                     a processor, under sanitizers 2 more)
   COORDFS_SEED      of the mount tests (default 1)
@@ -122,6 +122,8 @@ builds=()
 PROCESSORS=$(nproc)
 JOBS=${COORDFS_JOBS:-$((PROCESSORS < 30 ? PROCESSORS + 3 : 32))} # with more, the longest tests still take as long
 SUITE_JOBS=${COORDFS_JOBS:-$((PROCESSORS < 28 ? PROCESSORS + 5 : 32))} # of a whole suite, most tests wait
+SPARE_JOBS=$((SUITE_JOBS < 16 ? SUITE_JOBS : 0))                        # see run_mount
+[ -z "${COORDFS_JOBS:-}" ] || SPARE_JOBS=0
 
 STRICT=0
 if [ "$(uname -m)${CC:-}${CFLAGS:-}${CPPFLAGS:-}" = x86_64 ] && grep -qsx VERSION_CODENAME=bookworm /etc/os-release; then

@@ -1,8 +1,8 @@
 #!/bin/sh
-# idle.sh COMMAND... - runs a test of meson in the processor time that other programs leave.
+# idle.sh COMMAND... - runs a test of meson with the niceness that meson has.
 #
 # meson gives each test a session of its own, and the kernel shares the processors among sessions, whatever the
 # niceness of their processes: see "The autogroup feature" in sched(7).
 
-{ echo 19 >/proc/self/autogroup; } 2>/dev/null || true # the kernel may lack the feature
+{ nice >/proc/self/autogroup; } 2>/dev/null || true # the kernel may lack the feature
 exec "$@"

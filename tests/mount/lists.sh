@@ -50,6 +50,8 @@ QUICK="as_a_file cache_pages flock_basic forced queue_dead queue_order views"
 # They take longest, and begin first, so that none of them runs alone at the end.
 LONGEST="whole_week week clean_container containers package debian_kernel archive kill_steps supervisor store_cache queue_repair default_container dashboard delegation cache_coherence
 	cache_basic store_queues mount_cluster leader_kill record_locks queue_programs queue_whole proxies_quiet clients coordctl options problems
+	store_lag cron_outages store_replicas crontabs coordctl_paused cron_edits poor_network queue_last_lines coordctl_workers
+	coordctl_mishaps coordctl_addresses coordctl_leases coordctl_watch coordctl_supervisor discovery service health
 	partition cron readme_tour no_mount api_leases flock_death name_locks cache_durability queue_jobs programs_flock"
 
 # They build coordfs, which keeps processors busy for minutes, so they get at most half of the processors. blocked_programs takes turns

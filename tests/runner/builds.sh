@@ -60,7 +60,7 @@ build_report() {
 	local out=$scratch/build-$1.out dir=build-$1
 
 	[ "$1" != gcc ] || dir=$GCC_BUILD
-	wait "${building[$1]}" 2>/dev/null || true # bash forgets a child that has ended long ago
+	finished "${building[$1]}"
 	unset "building[$1]"
 	if [ "$(cat "$scratch/build-$1.rc")" = 0 ]; then
 		{ grep -F 'warning:' "$out" || true; } | tail -n 20 | indent

@@ -2,6 +2,8 @@
 # mount.sh - the part of tests/run.sh that runs mount tests, several at a time.
 # shellcheck disable=SC2153,SC2154 # variables of run.sh and lists.sh
 
+BUSY_PERCENT=80 # arbitrary: leaves time for a test that wakes up
+
 # sweep DIR: removes the processes (by pid) and mounts below DIR that a killed test has left.
 sweep() {
 	local cmdline pid target
@@ -84,13 +86,33 @@ mount_report() {
 
 is_heavy() { is_listed "$HEAVY" "$1"; } # FILE
 
+# Sets $ticks to the hundredths of a second for which the processors have worked.
+read_busy_ticks() {
+	local user nice system irq softirq steal
+
+	read -r _ user nice system _ _ irq softirq steal _ </proc/stat
+	ticks=$((user + nice + system + irq + softirq + steal))
+}
+
+# Takes a second, and succeeds if the processors had time left.
+processors_have_room() {
+	local ticks before
+
+	read_busy_ticks
+	before=$ticks
+	sleep 1
+	read_busy_ticks
+	((ticks - before <= BUSY_PERCENT * PROCESSORS))
+}
+
 # run_mount JOBS PLAN [ARGUMENT]: runs the mount tests that the function PLAN prints, JOBS at a time, because they mostly wait.
+# If the caller sets spare_jobs, one more begins after each second in which the processors had room, up to so many more.
 run_mount() {
-	local build file on slot pid crowded="" heavy_free=$(((PROCESSORS + 1) / 2))
+	local build file on slot pid probe="" has_room=0 may_start crowded="" heavy_free=$(((PROCESSORS + 1) / 2))
 	local -a free=() test=() heavy=() light=()
 
 	[ "${#builds[@]}" != 0 ] || return 0
-	for ((slot = 0; slot < $1; slot++)); do
+	for ((slot = 0; slot < $1 + ${spare_jobs:-0}; slot++)); do
 		free+=("$slot")
 	done
 	while read -r build file on; do
@@ -108,14 +130,20 @@ run_mount() {
 	done < <("${@:2}")
 	(($1 == 1 || ${#heavy[@]} + ${#light[@]} == 1)) || crowded=1
 	while ((${#heavy[@]} + ${#light[@]} + ${#test[@]} > 0)); do
-		if ((${#free[@]} > 0 && ${#heavy[@]} > 0 && heavy_free > 0)); then
+		may_start=$((${#test[@]} < $1 || (has_room && ${#free[@]} > 0)))
+		has_room=0
+		if ((may_start && ${#heavy[@]} > 0 && heavy_free > 0)); then
 			mount_start "${heavy[0]}"
 			heavy=("${heavy[@]:1}")
 			heavy_free=$((heavy_free - 1))
-		elif ((${#free[@]} > 0 && ${#light[@]} > 0)); then
+		elif ((may_start && ${#light[@]} > 0)); then
 			mount_start "${light[0]}"
 			light=("${light[@]:1}")
 		else
+			if [ -z "$probe" ] && ((${#free[@]} > 0 && ${#light[@]} > 0)); then
+				processors_have_room &
+				probe=$!
+			fi
 			mount_wait
 		fi
 	done
@@ -132,11 +160,15 @@ mount_start() {
 	test[$!]="$slot $1"
 }
 
-# Waits until one of run_mount's tests has ended, and reports it.
+# Waits until run_mount's probe or one of its tests has ended, and reports the test.
 mount_wait() {
-	local on
+	local on rc=0
 
-	wait -n -p pid "${!test[@]}" || true # its status is in a file
+	wait -n -p pid "${!test[@]}" ${probe:+"$probe"} || rc=$? # the status of a test is in a file
+	if [ "$pid" = "$probe" ]; then
+		probe="" has_room=$((rc == 0))
+		return
+	fi
 	read -r slot build file on <<<"${test[$pid]}"
 	mount_report "$slot" "$build" "$file" "$on"
 	free+=("$slot")

@@ -42,15 +42,15 @@ plan_short() {
 plan_long() {
 	local file
 
+	for file in $(mount_files "$ON_CLIENTS"); do
+		echo "${builds[0]} $file clients"
+	done
 	for file in $(mount_files ""); do
 		if [ "${#builds[@]}" -gt 1 ] && is_listed "$SANITIZED" "$file"; then
 			echo "${builds[1]} $file"
 		elif ! is_listed "$SHORT $RELEASE $TIMED" "$file"; then
 			echo "${builds[0]} $file"
 		fi
-	done
-	for file in $(mount_files "$ON_CLIENTS"); do
-		echo "${builds[0]} $file clients"
 	done
 }
 

@@ -2,8 +2,8 @@
 # suites.sh - the part of tests/run.sh that says what the short, the long and the release tests are, and what runs beside what.
 #
 # Linters and simulations need processors but no exact timing, and the mount tests and histories the opposite. So the first two run
-# in the background of the others. The histories run without mount tests, which they would starve. The mount tests that measure time
-# run last, and alone.
+# in the background of the others, with a low priority until the others have ended. The histories run without mount tests, which they
+# would starve. The mount tests that measure time run last, and alone.
 # shellcheck disable=SC2154 # variables of run.sh
 
 RELEASE_HISTORIES=20
@@ -15,10 +15,29 @@ on_build() {
 	"${@:2}"
 }
 
-idle() { renice -n 19 -p "$BASHPID" >/dev/null && "$@"; } # COMMAND...; call it in the background
+# idle COMMAND...: call it in the background. With a niceness of 19, the command would stand still beside any other load.
+idle() { renice -n 10 -p "$BASHPID" >/dev/null && "$@"; }
+
+# hurry PID: undoes idle for the process and its descendants, as far as this user may. Any of them may have ended.
+hurry() {
+	local child
+
+	renice -n "$(nice)" -p "$1" >/dev/null 2>&1 || return 0
+	[ "$(ps -o sid= -p "$1" | xargs)" != "$1" ] || { nice >"/proc/$1/autogroup"; } 2>/dev/null || true # see tests/lib/idle.sh
+	for child in $(pgrep -P "$1"); do
+		hurry "$child"
+	done
+}
 
 # finished PID...: waits for jobs whose results are in files.
-finished() { wait "$@" 2>/dev/null || true; } # bash forgets a child that has ended long ago
+finished() {
+	local job
+
+	for job in $(jobs -p -r); do
+		[[ " $* " != *" $job "* ]] || hurry "$job"
+	done
+	wait "$@" 2>/dev/null || true # bash forgets a child that has ended long ago
+}
 
 lint_if_strict() { [ "$STRICT" != 1 ] || idle lint "$1" ""; } # LINTERS
 
@@ -58,8 +77,14 @@ run_short() {
 	lint_report_if_strict "$FAST_LINTERS"
 }
 
+# They are not idle, because some of them have real timers.
+long_meson_tests() {
+	meson_tests unit "" --num-processes $(((PROCESSORS + 1) / 2))
+	meson_tests fuzz "" --num-processes $(((PROCESSORS + 1) / 2))
+}
+
 run_long() {
-	local linting simulations linters="shellcheck_alone $SLOW_LINTERS"
+	local linting simulations testing linters="shellcheck_alone $SLOW_LINTERS"
 
 	skip_missing_actionlint
 	[ "${#builds[@]}" != 0 ] || return 0
@@ -68,11 +93,13 @@ run_long() {
 	idle_simulations "" --no-suite planted &
 	simulations=$!
 	running histories run_histories
-	on_build "${builds[-1]}" run_meson unit ""
-	on_build "${builds[-1]}" run_meson fuzz ""
-	run_mount "$SUITE_JOBS" plan_long
-	finished "$simulations" "$linting"
+	on_build "${builds[-1]}" long_meson_tests &
+	testing=$!
+	spare_jobs=$SPARE_JOBS run_mount "$SUITE_JOBS" plan_long
+	finished "$testing" "$simulations" "$linting"
 	run_mount 1 plan_timed
+	on_build "${builds[-1]}" meson_report unit
+	on_build "${builds[-1]}" meson_report fuzz
 	meson_report sim
 	lint_report_if_strict "$linters"
 }

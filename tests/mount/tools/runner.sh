@@ -107,7 +107,27 @@ the_tests_of_a_change_are_repeated_and_those_that_measure_time_run_alone() {
 	grep 'name the commit before the change' "$work/said"
 }
 
+# Each of the tests waits until all have begun, and they are one more than run at a time on a busy machine.
+the_long_tests_begin_more_while_the_processors_have_room() {
+	local i count=3
+
+	need_mounts
+	cp -a "$project" "$work/long"
+	cd "$work/long"
+	rm -rf tests/mount/more
+	for ((i = 0; i < count; i++)); do
+		printf '%s\n' '#!/bin/sh' 'echo >>begun' "until [ \$(wc -l <begun) = $count ]; do sleep 0.2; done" 'echo ok it works' |
+			install -D /dev/stdin "tests/mount/more/waits$i.sh"
+	done
+	echo 'LONGEST="" TIMED="" ON_CLIENTS=waits0 SHORT=waits0' >>tests/mount/lists.sh
+	echo 'meson_tests() { :; }; meson_report() { :; }; run_histories() { :; }; BUSY_PERCENT=1000000 SUITE_JOBS=2 SPARE_JOBS=1' \
+		>>tests/runner/suites.sh
+	COORDFS_STRICT=0 timeout $((30 * SLOW)) tests/run.sh long >"$work/said"
+	grep "^$count passed, 0 failed" "$work/said"
+}
+
 run_cases \
+	the_long_tests_begin_more_while_the_processors_have_room \
 	a_running_unit_test_is_shown \
 	a_running_case_is_shown \
 	a_unit_test_that_hangs_is_ended_and_named \
