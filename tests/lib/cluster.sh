@@ -83,7 +83,7 @@ now_ms() {
 }
 
 # comes_true MS COMMAND...: repeats the command until it succeeds, for at most MS milliseconds. In a long wait, a costly
-# command is repeated less often: jq alone takes 50 ms to start, and would keep a processor busy.
+# command is repeated less often: curl and jq take 15 ms together, and a few tests that wait would keep a processor busy.
 comes_true() {
 	local poll_limit=$(($1 * 1000)) poll_first=${EPOCHREALTIME/[.,]/} poll_last poll_now poll_pause # microseconds
 	shift
@@ -91,7 +91,7 @@ comes_true() {
 	until poll_last=${EPOCHREALTIME/[.,]/} && "$@"; do
 		poll_now=${EPOCHREALTIME/[.,]/}
 		((poll_now - poll_first < poll_limit)) || return 1
-		poll_pause=$((2 * (poll_now - poll_last)))
+		poll_pause=$((8 * (poll_now - poll_last)))
 		((poll_pause <= (poll_now - poll_first) / 5)) || poll_pause=$(((poll_now - poll_first) / 5))
 		printf -v poll_pause 0.%06d $((poll_pause < 20000 ? 20000 : poll_pause > 200000 ? 200000 : poll_pause))
 		read -r -t "$poll_pause" _ <>"$SILENT_PIPE" || true # to start sleep(1) would cost more than most commands
