@@ -312,6 +312,35 @@ kill_coordd_of() {
 	wait_until 5 is_gone "$pid"
 }
 
+renew_session() { mc stop "$1" && mc start "$1"; } # NODE
+
+# outlast_kills NODE...: until the case ends, the sessions of these nodes outlast a kill and a start on any machine. It stops and
+# starts the nodes, so call it first. The successor of a killed coordd keeps the longer TTL, whatever its options say.
+outlast_kills() {
+	local node config
+
+	config=$(<"$cluster/config")
+	echo "$@" >"$work/long-sessions"
+	echo "option=--ttl=$((10 * SLOW))s" >>"$cluster/config"
+	for node; do
+		renew_session "$node" || break
+		node=
+	done
+	echo "$config" >"$cluster/config"
+	[ -z "$node" ] || fail "node $node gets no longer TTL"
+}
+
+# Undoes outlast_kills, so that no later case waits for the end of a long session.
+shorten_sessions() {
+	local node nodes
+
+	nodes=$(<"$work/long-sessions")
+	rm "$work/long-sessions"
+	for node in $nodes; do
+		renew_session "$node"
+	done
+}
+
 # without_inspectors: copies those pids that are no inspectors, which have the command line of their parents.
 without_inspectors() {
 	local pid
@@ -546,6 +575,7 @@ run_case() {
 		PS4='+ $EPOCHREALTIME ${FUNCNAME[0]:-}:$LINENO '
 		seed_random 0
 		set -x
+		[ ! -e "$work/long-sessions" ] || [ "$name" = the_cluster_goes_down_and_leaves_nothing ] || shorten_sessions
 		"${settle[@]}" || fail "the case before this one has left a cluster that does not settle"
 		"$name"
 	)

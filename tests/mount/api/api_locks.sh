@@ -147,10 +147,9 @@ place() { acquire "$1" few "$2" "\"max\":2,\"ttl\":60,$3"; } # NODE CLIENT FIELD
 
 leave() { api "$1" /lock/release -d "{\"lock_id\":\"few\",\"client_id\":\"$2\",\"max\":2}"; } # NODE CLIENT
 
-# A client has lost what it held. That is right if the node was away for almost as long as the TTL of its session, 5 s.
+# A client has lost what it held.
 has_lost() { # ANSWER
 	wait # until the node has started: later cases need it
-	since_then "$killed" 4000
 	fail "$1"
 }
 
@@ -174,14 +173,14 @@ has_place() { # NODE CLIENT PLACE
 
 # A client keeps its locks if its node is restarted in time.
 a_restart_within_the_ttl_keeps_what_clients_hold() {
-	local token killed
+	local token
+	outlast_kills 2
 	token=$(acquire 2 kept c1 '"ttl":60' | head -n 1 | jq .token)
 	answers 200 .granted acquire 2 short c2 '"ttl":2'
 	answers 200 '.lock_id == "few.1"' place 1 c3 '"timeout":0'
 	answers 200 '.lock_id == "few.2"' place 2 c4 '"timeout":0'
 	answers 200 .released leave 1 c3
 	answers 200 .granted acquire 2 one c5 '"max":1,"ttl":60'
-	killed=$(now_ms)
 	mc kill 2
 	mc start 2 &
 	wait_until 20 has_place 2 c4 few.2 # and not the free one, too

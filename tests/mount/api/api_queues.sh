@@ -315,6 +315,7 @@ who_goes_while_there_is_no_session_has_pushed_nothing() {
 # The client cannot know if the push was made before its node died, so it repeats it.
 a_push_is_repeated_after_a_restart() {
 	local pushed
+	outlast_kills 1
 	pushed=$(id_of "$(push 1 restart once '"id":"a1"')")
 	mc kill 1
 	mc start 1

@@ -48,6 +48,7 @@ may() {
 
 http_forbids_what_files_forbid() {
 	local q v hand open_hand mine
+	outlast_kills 1
 	q=$(mnt 1)/queues
 	v=$(mnt 1)/cache
 	(umask 0 && echo one >"$q/open")

@@ -187,6 +187,7 @@ the_first_maker_gets_the_name_back_when_the_second_ends() {
 }
 
 it_survives_a_restart_and_a_kill_of_coordd() {
+	outlast_kills 1
 	serve web 1 stays here
 	expect_equal 200 "$(post_status 1 /cache/hold '{"key":"held","client_id":"c","value":"too","ttl":3600}')" "hold"
 	ctl_on 1 restart

@@ -100,6 +100,7 @@ a_standby_guard_signals_the_holders() {
 }
 
 a_standby_guard_disturbs_no_takeover() {
+	outlast_kills 3
 	hold old 3 stays -r
 	mc kill 3
 	stand_by 3

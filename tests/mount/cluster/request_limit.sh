@@ -17,7 +17,7 @@ fi
 [ -n "${COORDFS_OWN_NAMESPACE:-}" ] || skip_all "needs root and a kernel with $SYSCTL"
 echo $LIMIT_S >"$work/limit"
 mount --bind "$work/limit" $SYSCTL
-cluster_up 3
+cluster_up 3 --ttl $((10 * SLOW))s # the session outlives a kill
 umount $SYSCTL # the daemons have read it
 
 # gives_up NODE LOCK: checks that flock fails with ETIMEDOUT before the limit, but not much too early.

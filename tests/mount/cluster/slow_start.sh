@@ -113,12 +113,15 @@ locks_survive_a_slow_restart() {
 	commands_have_gone_on
 }
 
+# The start must outlast the TTL, which therefore is short. On a busy machine, `mc start` might not launch coordd within the lease.
 locks_survive_a_kill_and_a_slow_start() {
+	local -a words
+	mapfile -d '' words <"/proc/$(node_pid 2)/cmdline"
 	has_a_waiter_elsewhere
 	begin_commands
 	slow_down 0 $LONG_MS 0 20
 	kill_coordd_of 2
-	mc start 2
+	env -C / setsid -f "$COORDFS_COORDD" "${words[@]:1}" >>"$cluster/node2/coordd.log" 2>&1
 	has_kept_the_lock
 	commands_have_gone_on
 }

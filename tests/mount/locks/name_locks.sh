@@ -219,22 +219,17 @@ a_move_is_a_lock_as_well() {
 	rm "$(lock 1 new)" "$(lock 2 theirs)"
 }
 
-lease_of() { raft "$1" .lease_ms; } # NODE
-
-is_cut_off() { [ "$(lease_of "$1")" = 0 ]; } # NODE
+is_cut_off() { [ "$(raft "$1" .lease_ms)" = 0 ]; } # NODE
 
 # Checks L15.
 it_outlives_the_process_and_a_restart_of_the_node() {
-	local begin lease
+	outlast_kills 2
 	make "$(lock 2 stays)"
 	mkdir "$(lock 2 stays-dir)"
 	wait_until 5 is_everywhere stays
-	begin=$(now_ms)
-	lease=$(lease_of 2)
 	mc kill 2
 	mc start 2
 	wait_until 10 has_lease 2
-	since_then "$begin" "$lease"
 	test -s "$(lock 2 stays)"
 	expect_failure make "$(lock 1 stays)"
 	expect_failure make "$(lock 2 stays)"

@@ -63,9 +63,15 @@ lose_the_session_and_restart() {
 
 a_job_is_acknowledged_after_a_restart() { across mc restart 1; }
 
-a_job_is_acknowledged_after_a_kill() { across kill_and_start; }
+a_job_is_acknowledged_after_a_kill() {
+	outlast_kills 1
+	across kill_and_start
+}
 
-a_worker_goes_on_after_a_failed_job_and_a_kill() { across kill_and_start; }
+a_worker_goes_on_after_a_failed_job_and_a_kill() {
+	outlast_kills 1
+	across kill_and_start
+}
 
 a_job_that_went_with_the_session_is_not_taken_for_the_next() { across lose_the_session_and_restart; }
 

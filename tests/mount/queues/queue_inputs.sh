@@ -119,6 +119,7 @@ a_periodic_job_is_done_after_its_result() {
 # Checks J13.
 a_periodic_job_runs_again_if_its_result_is_lost() {
 	local runner
+	outlast_kills 3
 	prepare again
 	in_new_dir
 	mkfifo finish

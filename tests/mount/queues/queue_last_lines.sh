@@ -192,6 +192,7 @@ a_closed_line_is_not_pushed_later_without_its_input() {
 # Checks J2.
 a_closed_line_that_waits_for_a_majority_survives_a_kill() {
 	local leader victim
+	outlast_kills 1 2 3
 	wait_until 30 touch "$(queue 1 kept)"
 	leader=$(leader 1)
 	victim=$((leader % 3 + 1))

@@ -98,6 +98,7 @@ a_machine_that_dies_loses_no_result_and_repeats_no_number() {
 
 # Checks J13.
 a_job_comes_again_if_its_result_is_lost_with_a_killed_coordd() {
+	outlast_kills 3
 	prepare killed 1
 	start_worker killed 1
 	kill_coordd_of 3
@@ -145,6 +146,7 @@ a_leased_job_waits_for_a_value_that_is_open() {
 # Checks J9, J13.
 a_lost_write_fails_the_leased_jobs_of_its_machine_only() {
 	local near far
+	outlast_kills 3
 	prepare near 2
 	prepare far 2
 	near=$(take_leased post 3 /queue/pop "$(leased_pop near)")

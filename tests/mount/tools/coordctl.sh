@@ -284,6 +284,7 @@ it_runs_whatever_it_has_inherited() {
 
 who_waits_outlives_the_node() {
 	local waiter
+	outlast_kills 1
 	hold other 2 patient
 	ctl 1 lock run patient true &
 	waiter=$!

@@ -370,6 +370,7 @@ a_result_includes_the_output_of_a_late_filter() {
 }
 
 results_outlast_a_restart_and_a_kill() {
+	outlast_kills 1
 	keeping lasting --max-depth 2
 	worker 2 lasting
 	coordctl queue push --wait --results lasting 'echo 1' "$(held a)" "$(held b)" 'echo 4' 'echo 5' >out &

@@ -120,6 +120,7 @@ a_pending_retry_is_waited_for() {
 
 # The request of curl stands for one of the worker whose answer the kill has cut off.
 a_message_on_its_way_at_a_kill_is_waited_for() {
+	outlast_kills 1
 	ctl queue push cut job
 	curl -sf --unix-socket "$COORDFS_SOCKET" http://localhost/queue/pop -d '{"queue_name":"cut","tentative":true,"ttl":3}'
 	mc kill 1

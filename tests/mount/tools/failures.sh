@@ -13,6 +13,7 @@ start() {
 }
 
 a_holder_dies_and_coordd_is_replaced_or_back_in_time() {
+	outlast_kills 2
 	hold holder 2 held
 	drop holder
 	becomes_well 1

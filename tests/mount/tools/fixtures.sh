@@ -43,8 +43,23 @@ a_node_that_is_left_paused_is_named() {
 	mc resume 2
 }
 
+ttl_of() { sessions_of 1 ".[] | select(.node == $1) | .ttl_ms"; } # NODE
+
+a_long_session_outlasts_a_kill() {
+	local session
+	outlast_kills 3
+	session=$(raft 3 .session)
+	mc kill 3
+	mc start 3
+	expect_equal "$session $((10000 * SLOW))" "$(raft 3 .session) $(ttl_of 3)" "the session and its TTL"
+}
+
+the_next_case_has_the_usual_ttl() { expect_equal 5000 "$(ttl_of 3)" "the TTL"; }
+
 run_cases \
 	all_know_of_a_stop_and_of_a_start \
 	a_killed_node_has_closed_its_files \
 	the_next_case_begins_when_its_session_has_ended \
-	a_node_that_is_left_paused_is_named
+	a_node_that_is_left_paused_is_named \
+	a_long_session_outlasts_a_kill \
+	the_next_case_has_the_usual_ttl
