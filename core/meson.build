@@ -192,6 +192,7 @@ core_sources = files(
   'reports/problem_table.c',
   'reports/problems.c',
   'reports/progress.c',
+  'reports/queue_problems.c',
   'reports/reach.c',
   'reports/report.c',
   'reports/tolerance/fresh_proof.c',

@@ -9,39 +9,22 @@
 #include "core/base/settings.h"
 #include "core/cache/caches.h"
 #include "core/locks/locks.h"
-#include "core/queues/queues.h"
 #include "core/reports/conditions.h"
 #include "core/reports/cron.h"
 #include "core/reports/hangs.h"
 #include "core/reports/keys.h"
 #include "core/reports/news.h"
+#include "core/reports/problem_rules.h"
 #include "core/reports/progress.h"
 #include "core/reports/reach.h"
 #include "core/reports/span.h"
 #include "core/reports/turns.h"
 #include "core/reports/waiters.h"
 #include "core/state/access.h"
-#include "core/state/backlog/damage.h"
 #include "core/state/history/history.h"
 
-/* Queues, awaited locks and periodic jobs that are examined: there may be a million. */
-#define EXAMINED_MAX 20000u
-#define ASK_EVERY_MS 3000u
-/* A client asks for so long after its problems were read: more than between two scrapes. */
-#define READ_MS 70000u
-#define PENDING_MS 1000u /* for the first answers; arbitrary */
-#define ASKED_MAX 100u   /* queues; each costs a frame to its owner */
 /* A host without a client is reported until so many times --worry-after have passed. Arbitrary. */
 #define GONE_WORRIES UINT64_C(30)
-/* Without a timeout, a job counts as hung after so many times --worry-after. Arbitrary. */
-#define HUNG_WORRIES UINT64_C(10)
-#define NOTES 4u /* of a long run, in each --worry-after; arbitrary */
-
-struct problems {
-	const struct node *node;
-	bool with_keys;
-	struct turns *found; /* owns its objects, each a struct found */
-};
 
 /* A problem with copies of all that it refers to. */
 struct found {
@@ -75,8 +58,7 @@ static void keep(const struct problems *p, const struct problem *problem, const 
 	turns_add(p->found, f, (struct core_name){f->bytes, 1 + name_len}, p->found->n);
 }
 
-static void PRINTF_LIKE(3, 4)
-	add(const struct problems *p, struct problem found, const char *format, ...)
+void problems_add(const struct problems *p, struct problem found, const char *format, ...)
 {
 	char text[512];
 	va_list args;
@@ -100,18 +82,8 @@ static void add_plain(void *arg, uint64_t machine, enum core_problem what, const
 		found.advice = "replace no server yet. Start or upgrade the other servers, so that "
 			       "they can decide. If there are none, compare the data yourself";
 	}
-	add(arg, found, "%s%s%s", problem_row(what)->summary, detail[0] != '\0' ? ": " : "",
-		detail);
-}
-
-static struct span span_since(const struct node *n, uint64_t unix_ms)
-{
-	return span_of(n->unix_ms > unix_ms ? n->unix_ms - unix_ms : 0);
-}
-
-static bool is_long_ago(const struct node *n, uint64_t unix_ms)
-{
-	return n->unix_ms >= unix_ms + n->o.worry_ms;
+	problems_add(arg, found, "%s%s%s", problem_row(what)->summary,
+		detail[0] != '\0' ? ": " : "", detail);
 }
 
 static const char *machine_text(
@@ -153,7 +125,7 @@ static void add_progress(const struct problems *p, const Wire__Progress *w)
 		return;
 	}
 	if (!progress_has_stopped(w)) {
-		add(p, found, "is catching up: it has %" PRIu64 " of %" PRIu64 " %s",
+		problems_add(p, found, "is catching up: it has %" PRIu64 " of %" PRIu64 " %s",
 			w->done >> shift, w->total >> shift,
 			w->snapshot ? "MiB of a snapshot" : "entries of the log");
 		return;
@@ -162,7 +134,7 @@ static void add_progress(const struct problems *p, const Wire__Progress *w)
 	if (conditions_detail(p->node, w->node, PROBLEM_DISK_FULL) != NULL) {
 		found.advice = problem_row(PROBLEM_DISK_FULL)->advice;
 	}
-	add(p, found, "runs, but has stored nothing of the log for %s",
+	problems_add(p, found, "runs, but has stored nothing of the log for %s",
 		span_of(w->stalled_ms).text);
 }
 
@@ -175,16 +147,16 @@ static void find_link(const struct problems *p, const struct raft_server *s)
 	char name[24];
 
 	if (down != 0 && down != p->node->o.raft.id) {
-		add(p, of_member(PROBLEM_MEMBER_UNREACHABLE, s->id, name),
+		problems_add(p, of_member(PROBLEM_MEMBER_UNREACHABLE, s->id, name),
 			"node %" PRIu64 " does not reach it at %s", down,
 			member_address(p->node, s));
 	} else if (forwarded != 0) {
-		add(p, of_member(PROBLEM_MEMBER_FORWARDED, s->id, name),
+		problems_add(p, of_member(PROBLEM_MEMBER_FORWARDED, s->id, name),
 			"node %" PRIu64
 			" does not reach it at %s, and depends on a third node to forward",
 			forwarded, member_address(p->node, s));
 	} else if (dialler != 0) {
-		add(p, of_member(PROBLEM_MEMBER_UNDIALABLE, s->id, name),
+		problems_add(p, of_member(PROBLEM_MEMBER_UNDIALABLE, s->id, name),
 			"node %" PRIu64 " cannot dial it at %s", dialler,
 			member_address(p->node, s));
 	}
@@ -208,13 +180,13 @@ static void find_member(const struct problems *p, const struct raft_server *s)
 		found.advice =
 			"make room on that disk, but delete nothing below --dir. If a long "
 			"queue has filled it, empty or purge the queue. Then start coordd there";
-		add(p, found, "coordd has ended for lack of room on its disk");
+		problems_add(p, found, "coordd has ended for lack of room on its disk");
 	} else if (trouble.reason != NULL) {
 		found.what = dead ? PROBLEM_MEMBER_DEAD : PROBLEM_MEMBER_UNREACHABLE;
 		found.advice = trouble.advice;
-		add(p, found, "%s", trouble.reason);
+		problems_add(p, found, "%s", trouble.reason);
 	} else if (dead) {
-		add(p, found, "%s", problem_row(found.what)->summary);
+		problems_add(p, found, "%s", problem_row(found.what)->summary);
 	} else {
 		find_link(p, s);
 	}
@@ -254,7 +226,7 @@ static void find_cluster(struct problems *p)
 		const struct problem_row *row = problem_row(PROBLEM_NODE_REMOVED);
 
 		add_plain(p, n->o.raft.id, PROBLEM_NODE_REMOVED, "");
-		add(p, (struct problem){.what = obstacle, .advice = row->advice},
+		problems_add(p, (struct problem){.what = obstacle, .advice = row->advice},
 			"no majority of the nodes answers a node that was removed");
 		return;
 	}
@@ -275,7 +247,7 @@ static void find_clock(const struct problems *p, struct wrong_clock w)
 	char machine[STATE_HOST_MAX + 1];
 
 	if (w.ahead_ms != 0 && state_session_of_node(p->node->state, w.node) != NULL) {
-		add(p, (struct problem){.what = PROBLEM_CLOCK, .node = w.node},
+		problems_add(p, (struct problem){.what = PROBLEM_CLOCK, .node = w.node},
 			"%s is %s %s the cluster's time",
 			problems_machine(p->node, w.node, machine),
 			span_of((uint64_t)imaxabs(w.ahead_ms) + 500).text,
@@ -332,7 +304,8 @@ static void find_departures(const struct problems *p)
 		if (d->unix_ms != 0 && is_long_ago(n, d->unix_ms) &&
 			n->unix_ms < d->unix_ms + GONE_WORRIES * n->o.worry_ms &&
 			!has_session(n, d->host)) {
-			add(p, found, "has been gone for %s", span_since(n, d->unix_ms).text);
+			problems_add(
+				p, found, "has been gone for %s", span_since(n, d->unix_ms).text);
 		}
 	}
 }
@@ -360,7 +333,7 @@ static void find_quota(const struct problems *p, const char *token, const struct
 	const uint64_t used = r->quota != 0 ? quota_used(p->node, r) : 0;
 
 	if (quota_is_near(used, r->quota) && !has_problem(p, found.what, found.name)) {
-		add(p, found, "%s take %" PRIu64 " KiB of its quota of %" PRIu64 " KiB",
+		problems_add(p, found, "%s take %" PRIu64 " KiB of its quota of %" PRIu64 " KiB",
 			quota_is_own(p->node, r) ? "the messages and values that it may write"
 						 : "all messages and values of the cluster",
 			used >> 10, r->quota >> 10);
@@ -425,9 +398,9 @@ static void find_expiry(const struct problems *p, const struct core_token *t, bo
 			"--name NAME`, hand it out, and run `coordctl token revoke --old NAME`";
 	}
 	if (token_has_expired(t, now_ms)) {
-		add(p, found, "has expired: its %s are refused", users);
+		problems_add(p, found, "has expired: its %s are refused", users);
 	} else {
-		add(p, found, "expires in %s: then its %s are refused",
+		problems_add(p, found, "expires in %s: then its %s are refused",
 			span_of(t->expires_unix_ms - now_ms).text, users);
 	}
 }
@@ -450,350 +423,9 @@ static void find_tokens(const struct problems *p)
 /* settings_fn */
 static void add_setting(void *problems, const char *option, const char *machines)
 {
-	add(problems,
+	problems_add(problems,
 		(struct problem){.what = PROBLEM_SETTINGS_DIFFER, .name = {option, strlen(option)}},
 		"differs between the servers: %s", machines);
-}
-
-/* --- queues -------------------------------------------------------------------------------- */
-
-/* Has the first message waited for long? Nobody is meant to read dead letters, or delayed
- * messages. */
-static bool is_old(const struct node *n, const struct queue *q)
-{
-	return q->messages.depth > 0 && !queue_is_dead_letters(q) && q->of == NULL &&
-	       is_long_ago(n, queue_oldest_unix_ms(n, q));
-}
-
-static struct problem of_queue(enum core_problem what, const struct queue *q)
-{
-	return (struct problem){.what = what, .name = {q->name, q->name_len}};
-}
-
-/* A job within the timeout of its queue is well. A long one is critical only if no timeout will end
- * it, and it holds up others: all workers have one, and messages wait. */
-static void find_long_job(const struct problems *p, const struct queue *q,
-	const struct core_queue_counts *counts, const struct core_queue_worker *w)
-{
-	const struct node *n = p->node;
-	const uint64_t waiting = q->messages.depth - MIN(counts->in_flight, q->messages.depth);
-	struct problem found = of_queue(PROBLEM_LONG_JOB, q);
-	char machine[STATE_HOST_MAX + 1], job[STATE_HOST_MAX + 128];
-
-	if (w->age_ms < MAX(n->o.worry_ms, q->attr.timeout_ms)) {
-		return;
-	}
-	found.worker = w->worker.name[0] != '\0' ? &w->worker : NULL;
-	(void)snprintf(job, sizeof job, "a worker on %s has had message %" PRIu64 " for %s",
-		problems_machine(n, w->node, machine), w->id, span_of(w->age_ms).text);
-	if (q->attr.timeout_ms == 0 && counts->consumers == 0 &&
-		counts->newest_ms >= HUNG_WORRIES * n->o.worry_ms && waiting > q->n_retrying &&
-		!q->attr.paused && !queue_waits_for_rate(n, q)) {
-		found.what = PROBLEM_QUEUE_STUCK;
-		add(p, found, "nothing completes: %" PRIu64 " %s, and %s", waiting,
-			waiting == 1 ? "message waits" : "messages wait", job);
-	} else {
-		add(p, found, "%s", job);
-	}
-}
-
-static uint64_t waited_ms(const struct node *n, const struct queue *q)
-{
-	const uint64_t since_ms = q->failing.waiting_unix_ms != 0 ? q->failing.waiting_unix_ms
-								  : queue_oldest_unix_ms(n, q);
-
-	return since_ms != 0 ? n->unix_ms - MIN(since_ms, n->unix_ms) : 0;
-}
-
-static bool has_jobs_to_do(const struct queue *q)
-{
-	return queue_undone(q) > 0 && !q->attr.paused && !queue_is_dead_letters(q) && q->of == NULL;
-}
-
-/* Have jobs waited for long, and none was done? A job that has come back from a delay looks new. */
-static bool may_be_stalled(const struct node *n, const struct queue *q)
-{
-	return has_jobs_to_do(q) && waited_ms(n, q) >= n->o.worry_ms &&
-	       (failing_has_setbacks(&q->failing) || is_old(n, q)) && !queue_waits_for_rate(n, q);
-}
-
-/* Have failures gone on for long, without a success? Each of the runs may be long. */
-static bool keeps_failing(const struct node *n, const struct queue *q)
-{
-	const struct failing *f = &q->failing;
-
-	return f->count > 1 && f->last_unix_ms >= f->first_unix_ms + n->o.worry_ms &&
-	       has_jobs_to_do(q);
-}
-
-/* What the owner of a queue has said. */
-struct activity {
-	struct core_queue_counts counts;
-	struct core_queue_worker slowest;
-	uint64_t age_ms; /* of this knowledge */
-};
-
-static bool is_unread(const struct activity *a)
-{
-	return a->counts.in_flight == 0 && a->counts.consumers == 0 && !a->counts.expected;
-}
-
-/* The rule for the result: jobs have waited for --worry-after, and none was done or has been
- * running all that time. A run that began within that time may still become such a one. */
-static bool is_stalled(const struct node *n, const struct queue *q, const struct activity *a)
-{
-	const uint64_t worry_ms = n->o.worry_ms, run_ms = a->slowest.age_ms;
-
-	if (!may_be_stalled(n, q) || waited_ms(n, q) < worry_ms + a->age_ms) {
-		return false;
-	}
-	if (q->failing.waiting_unix_ms == 0) { /* this client does not hear of successes */
-		return is_unread(a);
-	}
-	return a->counts.in_flight == 0 ||
-	       (run_ms < worry_ms && waited_ms(n, q) > worry_ms + a->age_ms + run_ms);
-}
-
-static void add_failing(const struct problems *p, const struct queue *q)
-{
-	const struct failing *f = &q->failing;
-	const uint64_t to_retry = queue_to_retry(q);
-	struct problem found = of_queue(PROBLEM_QUEUE_FAILING, q);
-
-	found.job = f->last_id;
-	if (f->count == 0) {
-		found.advice =
-			"repair what the jobs wait for. If they are meant to wait, run `coordctl "
-			"queue pause NAME`";
-		add(p, found, "its workers put jobs off, and none was done in %s",
-			span_of(waited_ms(p->node, q)).text);
-		return;
-	}
-	add(p, found, "%" PRIu64 " %s and no success in %s; %" PRIu64 " %s for a retry", f->count,
-		f->count == 1 ? "failure" : "failures",
-		span_since(p->node, MIN(f->first_unix_ms, p->node->unix_ms - waited_ms(p->node, q)))
-			.text,
-		to_retry, to_retry == 1 ? "job waits" : "jobs wait");
-}
-
-/* The queue is stalled, and its first message is old. Recent setbacks and retry delays are left to
- * queue_failing. */
-static void find_stuck(const struct problems *p, const struct queue *q, const struct activity *a)
-{
-	const struct node *n = p->node;
-	const struct failing *f = &q->failing;
-	const uint64_t depth = q->messages.depth;
-	const char *messages = depth == 1 ? "message" : "messages";
-	const struct span oldest = span_since(n, queue_oldest_unix_ms(n, q));
-	struct problem found = of_queue(PROBLEM_QUEUE_STUCK, q);
-
-	found.job = f->last_id;
-	if (is_unread(a)) {
-		add(p, found, "nobody reads it: %" PRIu64 " %s, waiting for up to %s", depth,
-			messages, oldest.text);
-	} else if (depth > q->n_retrying &&
-		   is_long_ago(n, MAX(f->last_unix_ms, f->put_off_unix_ms))) {
-		found.advice = "see why in the logs of its workers, which `coordctl queue workers "
-			       "NAME` lists. If they are busy with other queues, start more";
-		add(p, found, "its workers finish no job: %" PRIu64 " %s, waiting for up to %s",
-			depth, messages, oldest.text);
-	}
-}
-
-/* The causes only choose the name of the problem and its advice. */
-static void find_undone_jobs(const struct problems *p, const struct queue *q)
-{
-	const struct node *n = p->node;
-	struct activity a = {.age_ms = queue_counts_age_ms(n, q->serial)};
-	const bool is_known = queue_known_counts(n, q->serial, &a.counts, &a.slowest);
-	const bool stalled = is_known && is_stalled(n, q, &a);
-	const bool runs = is_known && a.counts.in_flight > 0;
-	/* One bad job beside a long one says nothing about the queue. */
-	const bool has_long_job = runs && a.slowest.age_ms + a.age_ms >= n->o.worry_ms;
-
-	if ((stalled && failing_has_setbacks(&q->failing)) ||
-		(keeps_failing(n, q) && (queue_to_retry(q) > 1 || (runs && !has_long_job)))) {
-		add_failing(p, q);
-	}
-	if (stalled && is_old(n, q)) {
-		find_stuck(p, q, &a);
-	} else if (runs && is_old(n, q)) {
-		find_long_job(p, q, &a.counts, &a.slowest);
-	}
-}
-
-static void add_lost(const struct problems *p, const struct queue *q, const struct damage *lost)
-{
-	const struct problem found = of_queue(PROBLEM_MESSAGES_LOST, q);
-	const char *effect = q->of == NULL ? ": the queue stops there" : "";
-	const uint64_t total = damage_count_lost(q);
-
-	if (total > lost->count) {
-		add(p, found,
-			"no node can read the %" PRIu64 " messages in several places, the first of "
-			"which is %" PRIu64 "%s",
-			total, lost->first_id, effect);
-	} else if (lost->count == 1) {
-		add(p, found, "no node can read message %" PRIu64 "%s",
-			queue_public_id(q, lost->first_id), effect);
-	} else {
-		add(p, found,
-			"no node can read the %" PRIu64 " messages from %" PRIu64 " to %" PRIu64
-			"%s",
-			lost->count, lost->first_id, lost->last_id, effect);
-	}
-}
-
-static void find_queue(const struct problems *p, const struct queue *q)
-{
-	const struct node *n = p->node;
-	const uint64_t depth = q->messages.depth;
-	const char *messages = depth == 1 ? "message" : "messages";
-	struct damage lost;
-
-	if (damage_first_lost(q, &lost)) {
-		add_lost(p, q, &lost);
-	}
-	if (depth > 0 && queue_is_dead_letters(q)) {
-		struct problem found = of_queue(PROBLEM_DEAD_LETTERS, q);
-
-		found.name.len -= sizeof CORE_QUEUE_DEAD - 1;
-		add(p, found, "%" PRIu64 " %s %s failed too often", depth, messages,
-			depth == 1 ? "has" : "have");
-	}
-	if (queue_lacks_results(n, q)) {
-		add(p, of_queue(PROBLEM_RESULTS_DROPPED, q),
-			"its oldest finished jobs were dropped for room; the others take %" PRIu64
-			" KiB",
-			q->finished.bytes >> 10);
-	}
-	if (q->attr.paused && is_old(n, q)) {
-		add(p, of_queue(PROBLEM_QUEUE_PAUSED, q), "paused for %s, with %" PRIu64 " %s",
-			span_since(n, q->paused_unix_ms).text, depth, messages);
-	}
-	find_undone_jobs(p, q);
-}
-
-static bool is_suspect(const struct node *n, const struct queue *q)
-{
-	return is_old(n, q) || may_be_stalled(n, q) || keeps_failing(n, q);
-}
-
-/* turns_filter_fn */
-static bool may_have_problem(const void *n, const void *queue)
-{
-	const struct queue *q = queue;
-	struct damage lost;
-
-	return queue_lacks_results(n, q) || is_suspect(n, q) ||
-	       (q->messages.depth > 0 && (queue_is_dead_letters(q) || damage_first_lost(q, &lost)));
-}
-
-static void find_queues(const struct problems *p)
-{
-	CLEANUP(turns_fini) struct turns queues = {0};
-
-	turns_add_queues(&queues, p->node->state, EXAMINED_MAX, may_have_problem, p->node);
-	turns_choose(&queues, SIZE_MAX);
-	for (size_t i = 0; i < queues.n; i++) {
-		find_queue(p, queues.at[i].object);
-	}
-	p->found->cut = p->found->cut || queues.cut;
-}
-
-/* A client leaves the queues of other teams to the servers. A turns_filter_fn. */
-static bool needs_question(const void *arg, const void *queue)
-{
-	const struct node *n = arg;
-	const struct queue *q = queue;
-	struct access lacks;
-
-	return is_suspect(n, q) && queue_owner(n, q->serial) != n->o.raft.id &&
-	       (access_queue(n->rights, VERB_READ, q, &lacks) ||
-		       access_queue(n->rights, VERB_PUSH, q, &lacks));
-}
-
-static void find_questions(const struct node *n, struct turns *queues)
-{
-	turns_add_queues(queues, n->state, EXAMINED_MAX, needs_question, n);
-	turns_choose(queues, ASKED_MAX);
-}
-
-/* For how long has the oldest job of a queue that this node owns been running? 0: none is. */
-static uint64_t running_ms(const struct node *n, const struct queue *q)
-{
-	struct core_queue_worker slowest;
-	struct core_queue_counts counts;
-
-	return queue_known_counts(n, q->serial, &counts, &slowest) && counts.in_flight > 0
-		       ? slowest.age_ms
-		       : 0;
-}
-
-/* turns_filter_fn */
-static bool needs_note(const void *arg, const void *queue)
-{
-	const struct node *n = arg;
-	const struct queue *q = queue;
-
-	return is_old(n, q) && n->unix_ms >= q->failing.running_unix_ms + n->o.worry_ms / NOTES &&
-	       queue_owner(n, q->serial) == n->o.raft.id && running_ms(n, q) >= n->o.worry_ms;
-}
-
-/* A long run may end without a trace in the log, and together with its owner, as at a reboot. The
- * next run must not look late then, so the owner notes long runs while they last. */
-static void note_long_runs(struct node *n)
-{
-	CLEANUP(turns_fini) struct turns queues = {0};
-
-	turns_add_queues(&queues, n->state, EXAMINED_MAX, needs_note, n);
-	turns_choose(&queues, ASKED_MAX);
-	for (size_t i = 0; i < queues.n; i++) {
-		queue_note_running(n, queues.at[i].order, running_ms(n, queues.at[i].object));
-	}
-}
-
-void problems_tick(struct node *n)
-{
-	CLEANUP(turns_fini) struct turns queues = {0};
-
-	if (n->now_ms < n->problems.due_ms || (n->o.client && n->now_ms >= n->problems.read_ms)) {
-		return;
-	}
-	n->problems.due_ms = n->now_ms + ASK_EVERY_MS;
-	find_questions(n, &queues);
-	for (size_t i = 0; i < queues.n; i++) {
-		(void)core_queue_count(core_of_node(n), queues.at[i].order, NULL, NULL);
-	}
-	n->problems.cut = queues.cut;
-	if (!n->o.client && node_lives(n)) {
-		note_long_runs(n);
-	}
-}
-
-void problems_note_reader(struct node *n)
-{
-	if (n->o.client && n->now_ms >= n->problems.read_ms) {
-		n->problems.pending_ms = n->now_ms + PENDING_MS;
-	}
-	n->problems.read_ms = n->now_ms + READ_MS;
-}
-
-bool problems_are_pending(const struct node *n)
-{
-	CLEANUP(turns_fini) struct turns queues = {0};
-	struct core_queue_worker slowest;
-	struct core_queue_counts counts;
-
-	if (n->now_ms < n->problems.pending_ms) {
-		find_questions(n, &queues);
-	}
-	for (size_t i = 0; i < queues.n; i++) {
-		if (!queue_known_counts(n, queues.at[i].order, &counts, &slowest)) {
-			return true;
-		}
-	}
-	return false;
 }
 
 /* --- locks --------------------------------------------------------------------------------- */
@@ -806,7 +438,7 @@ static void add_lock_wait(const struct problems *p, const struct lock *l, struct
 	const struct session *s = holder == NULL ? NULL : state_claimant(n->state, holder->session);
 	char machine[STATE_HOST_MAX + 1];
 
-	add(p, (struct problem){.what = PROBLEM_LOCK_WAIT, .name = w.name},
+	problems_add(p, (struct problem){.what = PROBLEM_LOCK_WAIT, .name = w.name},
 		"%zu %s, the first for %s; %s has had it for %s", w.n,
 		w.n == 1 ? "program waits" : "programs wait",
 		span_since(n, w.first->since_unix_ms).text,
@@ -859,7 +491,7 @@ static void add_stall(const struct problems *p, const struct cache_stall *stall)
 	if (s->client) {
 		(void)snprintf(number, sizeof number, " (client %" PRIu64 ")", s->node);
 	}
-	add(p, found,
+	problems_add(p, found,
 		"programs have waited for %s until %s%s gives up its cached copy: they go on when "
 		"that machine answers, or after its --ttl of %s",
 		span_of(stall->waited_ms).text, problems_machine(n, s->node, machine), number,
@@ -885,7 +517,7 @@ static void find_histories(const struct problems *p)
 		const uint64_t since_ms = h->setting.since_us / 1000;
 
 		if (h->shortened && since_ms + h->setting.keep_ms > n->unix_ms) {
-			add(p,
+			problems_add(p,
 				(struct problem){
 					.what = PROBLEM_HISTORY_SHORT, .name = h->setting.dir},
 				"its limits have shortened it: it reaches back %s, and should keep "
@@ -964,10 +596,10 @@ static void add_cron_mark(const struct problems *p, const struct value *v, struc
 	char quoted[TRACE_NAME_BYTES(CORE_NAME_MAX)];
 
 	if (name.len > 0 && machine.len > 0) {
-		add(p, found, "%s: that is the copy on %s", mark->text,
+		problems_add(p, found, "%s: that is the copy on %s", mark->text,
 			trace_name(quoted, machine.bytes, machine.len));
 	} else {
-		add(p, found, "%s", mark->text);
+		problems_add(p, found, "%s", mark->text);
 	}
 }
 
@@ -991,7 +623,7 @@ static void find_periodic_jobs(const struct problems *p)
 		name = key_is_public(v) ? key_of_value(v, path) : name;
 		has_private |= name.len == 0;
 		if (trouble != NULL) {
-			add(p,
+			problems_add(p,
 				(struct problem){
 					.what = of_cron ? PROBLEM_CRON_JOB : PROBLEM_PERIODIC_JOB,
 					.name = name},
@@ -1001,7 +633,8 @@ static void find_periodic_jobs(const struct problems *p)
 		if (differs && cron_mark_of(v) != NULL) {
 			add_cron_mark(p, v, name);
 		} else if (differs) {
-			add(p, (struct problem){.what = PROBLEM_CRON_SCHEDULE, .name = name},
+			problems_add(p,
+				(struct problem){.what = PROBLEM_CRON_SCHEDULE, .name = name},
 				"its machines disagree about its schedule or its time zone");
 		}
 	}
@@ -1021,7 +654,7 @@ void problems_find(const struct node *n, bool with_keys, struct turns *ret_found
 	find_quotas(&p);
 	find_stalls(&p);
 	find_histories(&p);
-	find_queues(&p);
+	problems_find_queues(&p);
 	find_periodic_jobs(&p);
 	find_locks(&p);
 	find_departures(&p);

@@ -1,7 +1,8 @@
 /*
  * problems.h - finds what a person should look at, for status/problems and the metrics.
  *
- * The rules are here only. The dashboard and `coordctl status` show what they find.
+ * The rules are in problems.c and queue_problems.c only. The dashboard and `coordctl status` show
+ * what they find.
  */
 #ifndef COORDFS_PROBLEMS_H
 #define COORDFS_PROBLEMS_H
