@@ -139,6 +139,7 @@ static inline struct core_name commit_next_part(struct core_name *rest)
 /* Submit the staged values in order, as far as the store has their bytes and the node's window has
  * room. The node lives. `landed` gets the results, with their loads. */
 void commit_send_loads(struct core_commit *c, command_fn *landed);
+bool commits_have_room(const struct node *n);
 bool commit_waits_for_store(const struct core_commit *c);
 /* Free the load. Returns its commit. */
 struct core_commit *commit_load_landed(struct commit_load *l, const struct command *result);

@@ -20,8 +20,8 @@
 #define LOAD_BYTES ((size_t)LOAD_PIECES * CORE_DATA_PIECE)
 #define KEY_BYTES_MAX (4u << 20) /* of all changes and conditions; arbitrary */
 #define NO_WRITE SIZE_MAX
-/* The weight of a node's submitted loads, behind which its other commands wait. Beyond that, each
- * commit has one load on its way. Arbitrary. */
+/* The weight of a node's submitted loads, behind which its other commands wait. Beyond that, a
+ * commit may have one small load in flight. Arbitrary. */
 #define WINDOW 1024u
 
 /* A directory that the commit makes, and what it passes on. */
@@ -174,6 +174,17 @@ static void route_unsent(struct core_commit *c)
 	}
 }
 
+bool commits_have_room(const struct node *n)
+{
+	return n->caches->commit_flying < WINDOW;
+}
+
+static bool has_room(const struct commit_load *l)
+{
+	return commits_have_room(l->commit->node) ||
+	       (l == l->commit->loads && (l->is_stored || weight_of(l) == 1));
+}
+
 void commit_send_loads(struct core_commit *c, command_fn *landed)
 {
 	struct commit_load *l;
@@ -182,7 +193,11 @@ void commit_send_loads(struct core_commit *c, command_fn *landed)
 		if (needs_store(l)) {
 			route_unsent(c);
 		}
-		if (needs_store(l) || (l != c->loads && c->node->caches->commit_flying >= WINDOW)) {
+		if (needs_store(l)) {
+			return;
+		}
+		if (!has_room(l)) {
+			c->node->caches->commits_throttled = true;
 			return;
 		}
 		if (c->failure.status == ST_OK) {

@@ -428,6 +428,7 @@ struct caches {
 	struct core_commit *commit_answers; /* utlist by answer_prev/answer_next */
 	struct commit_load *commit_loads; /* uthash: those with bytes in the store, or on the way */
 	size_t commit_flying;             /* the weight of the loads that are submitted */
+	bool commits_throttled;           /* a commit may wait for room in the window */
 	uint32_t last_stage;
 
 	struct core_cache_op *ops; /* utlist; owned */

@@ -234,6 +234,35 @@ static void a_small_commit_does_not_wait_behind_all_values_of_a_large_one(void *
 	end(&large, ST_OK, CORE_COMMIT_NO_MISS);
 }
 
+static void many_large_commits_wait_for_room_and_a_small_one_does_not(void **state)
+{
+	static const char bytes[256 << 10];
+	struct world *w = *state;
+	const uint64_t index = state_index(state_at(w, 2));
+	struct attempt large[100], small;
+	char key[32];
+
+	for (unsigned i = 0; i < ARRAY_SIZE(large); i++) {
+		(void)snprintf(key, sizeof key, "large%u", i);
+		large[i] = commit_at(w, 2);
+		core_commit_write(large[i].commit, &(struct core_commit_write){name_of(key),
+							   .bytes = bytes, .len = sizeof bytes});
+		core_commit_run(large[i].commit, on_commit, &large[i]);
+	}
+	small = commit_at(w, 2);
+	writes(&small, "small/a", "x");
+	run(&small);
+	settle(w); /* without a tick */
+	assert_answer(&small, ST_OK);
+	assert_in_range(core_commit_version(small.commit, 0) >> VALUE_VERSION_SHIFT, index,
+		index + ARRAY_SIZE(large));
+	core_commit_free(small.commit);
+	for (unsigned i = 0; i < ARRAY_SIZE(large); i++) {
+		assert_answer(&large[i], ST_OK);
+		core_commit_free(large[i].commit);
+	}
+}
+
 static void a_directory_that_comes_between_the_parts_refuses_the_commit(void **state)
 {
 	struct world *w = *state;
@@ -305,6 +334,7 @@ int main(void)
 		cache_test(commits_that_name_their_keys_in_another_order_do_not_deadlock),
 		cache_test(a_new_directory_is_one_change_and_more_changes_are_refused),
 		cache_test(a_small_commit_does_not_wait_behind_all_values_of_a_large_one),
+		cache_test(many_large_commits_wait_for_room_and_a_small_one_does_not),
 		cache_test(a_directory_that_comes_between_the_parts_refuses_the_commit),
 		cache_test(the_parts_go_with_the_session),
 		cache_test(a_commit_is_refused_beside_an_older_release),
