@@ -353,29 +353,10 @@ static void begin_run(struct core_commit *c)
 	}
 }
 
-/* The oldest commits get the room in the window first. */
-static void use_room(struct node *n)
-{
-	struct core_commit *c, *next;
-
-	DL_FOREACH_SAFE (n->caches->commits, c, next) {
-		if (!commits_have_room(n)) {
-			return;
-		}
-		if (c->step == COMMIT_STAGES) {
-			go_on(c);
-		}
-	}
-	n->caches->commits_throttled = !commits_have_room(n);
-}
-
 /* command_fn */
 static void on_staged(struct node *n, void *arg, const struct command *result)
 {
-	go_on(commit_load_landed(arg, result));
-	if (n->caches->commits_throttled) {
-		use_room(n);
-	}
+	commit_load_landed(arg, result, go_on);
 }
 
 /* Only a node with a session knows the releases of the others. */
@@ -564,4 +545,5 @@ void commits_fini(struct node *n)
 		permit_end(n, &c->op.permit);
 		commit_free(c);
 	}
+	commit_free_windows(n);
 }

@@ -136,13 +136,16 @@ static inline struct core_name commit_next_part(struct core_name *rest)
 }
 
 /* commit_stage.c */
-/* Submit the staged values in order, as far as the store has their bytes and the node's window has
+/* Submit the staged values in order, as far as the store has their bytes and the user's window has
  * room. The node lives. `landed` gets the results, with their loads. */
 void commit_send_loads(struct core_commit *c, command_fn *landed);
-bool commits_have_room(const struct node *n);
 bool commit_waits_for_store(const struct core_commit *c);
-/* Free the load. Returns its commit. */
-struct core_commit *commit_load_landed(struct commit_load *l, const struct command *result);
+/* May free the commit. */
+typedef void commit_go_on_fn(struct core_commit *c);
+/* Free the load. Calls `go_on` for its commit, and for those that have waited for room. */
+void commit_load_landed(
+	struct commit_load *l, const struct command *result, commit_go_on_fn *go_on);
+void commit_free_windows(struct node *n);
 /* The result of a put. Returns the commit of the thing; NULL: it has none. */
 struct core_commit *commit_load_stored(
 	struct node *n, const struct stored_thing *thing, enum status st);

@@ -20,9 +20,18 @@
 #define LOAD_BYTES ((size_t)LOAD_PIECES * CORE_DATA_PIECE)
 #define KEY_BYTES_MAX (4u << 20) /* of all changes and conditions; arbitrary */
 #define NO_WRITE SIZE_MAX
-/* The weight of a node's submitted loads, behind which its other commands wait. Beyond that, a
- * commit may have one small load in flight. Arbitrary. */
+/* The weight of a user's submitted loads, behind which the node's other commands wait. Beyond that,
+ * a commit may have one small load in flight. Arbitrary. */
 #define WINDOW 1024u
+#define BYTES_PER_WEIGHT 1024u
+
+/* Of a user who has loads in flight. */
+struct commit_window {
+	uint64_t user;
+	size_t weight;
+	bool is_awaited;   /* a commit may wait for room */
+	UT_hash_handle hh; /* caches->commit_windows */
+};
 
 /* A directory that the commit makes, and what it passes on. */
 struct staged_dir {
@@ -131,12 +140,25 @@ static void route(struct node *n, struct commit_load *l, enum status failure)
 
 static size_t weight_of(const struct commit_load *l)
 {
-	return 1 + l->wire.data.len / CORE_DATA_PIECE;
+	return 1 + l->wire.data.len / BYTES_PER_WEIGHT;
+}
+
+/* Two users with one number would only share a window. */
+static uint64_t user_of(const struct core_commit *c)
+{
+	return c->user.bearer != 0 ? c->user.bearer : c->user.uid;
+}
+
+/* NULL: the user has no load in flight. */
+static struct commit_window *window_of(const struct node *n, uint64_t user)
+{
+	return TABLE_FIND(n->caches->commit_windows, user);
 }
 
 static void submit(struct node *n, struct commit_load *l, command_fn *landed)
 {
 	const struct stored_thing stored = l->stored;
+	const uint64_t user = user_of(l->commit);
 	ProtobufCBinaryData packed;
 
 	if (l->is_stored) {
@@ -144,7 +166,7 @@ static void submit(struct node *n, struct commit_load *l, command_fn *landed)
 		l->wire.stored = (uint32_t)l->wire.data.len;
 		l->wire.data.len = 0;
 	}
-	n->caches->commit_flying += weight_of(l);
+	TABLE_GET(n->caches->commit_windows, user, user)->weight += weight_of(l);
 	l->wire.quota = bearer_quota(n, l->commit->user.bearer, quota_of_values(n));
 	packed = commit_pack(l->commit, WIRE_COMMAND(VALUE_STAGE, value_stage, &l->wire));
 	(void)command_send(n, &stored, packed.data, packed.len, landed, l); /* not cancelled */
@@ -174,15 +196,32 @@ static void route_unsent(struct core_commit *c)
 	}
 }
 
-bool commits_have_room(const struct node *n)
+/* Otherwise commit_load_landed() goes on when there is room. */
+static bool finds_room(const struct commit_load *l)
 {
-	return n->caches->commit_flying < WINDOW;
+	struct commit_window *w = window_of(l->commit->node, user_of(l->commit));
+
+	if (w == NULL || w->weight < WINDOW ||
+		(l == l->commit->loads && (l->is_stored || weight_of(l) == 1))) {
+		return true;
+	}
+	w->is_awaited = true;
+	return false;
 }
 
-static bool has_room(const struct commit_load *l)
+/* The user's oldest commits get the room first. */
+static void use_room(struct node *n, struct commit_window *w, commit_go_on_fn *go_on)
 {
-	return commits_have_room(l->commit->node) ||
-	       (l == l->commit->loads && (l->is_stored || weight_of(l) == 1));
+	struct core_commit *next;
+
+	for (struct core_commit *c = n->caches->commits; c != NULL && w->weight < WINDOW;
+		c = next) {
+		next = c->next;
+		if (c->step == COMMIT_STAGES && user_of(c) == w->user) {
+			go_on(c);
+		}
+	}
+	w->is_awaited = w->weight >= WINDOW;
 }
 
 void commit_send_loads(struct core_commit *c, command_fn *landed)
@@ -193,11 +232,7 @@ void commit_send_loads(struct core_commit *c, command_fn *landed)
 		if (needs_store(l)) {
 			route_unsent(c);
 		}
-		if (needs_store(l)) {
-			return;
-		}
-		if (!has_room(l)) {
-			c->node->caches->commits_throttled = true;
+		if (needs_store(l) || !finds_room(l)) {
 			return;
 		}
 		if (c->failure.status == ST_OK) {
@@ -230,14 +265,16 @@ struct core_commit *commit_load_stored(
 	return l->commit;
 }
 
-struct core_commit *commit_load_landed(struct commit_load *l, const struct command *result)
+void commit_load_landed(struct commit_load *l, const struct command *result, commit_go_on_fn *go_on)
 {
 	struct core_commit *c = l->commit;
+	struct node *n = c->node;
+	struct commit_window *w = window_of(n, user_of(c));
 	const enum status st = result->status;
 
-	c->node->caches->commit_flying -= weight_of(l);
+	w->weight -= weight_of(l);
 	if (result->stored.number != 0) {
-		store_drop_thing(c->node, &result->stored);
+		store_drop_thing(n, &result->stored);
 	}
 	if (st == ST_EXISTS) {
 		commit_fail(c, ST_DENIED, CORE_COMMIT_TWICE);
@@ -249,7 +286,18 @@ struct core_commit *commit_load_landed(struct commit_load *l, const struct comma
 	}
 	DL_DELETE(c->loads, l);
 	free(l);
-	return c;
+	go_on(c);
+	if (w->is_awaited) {
+		use_room(n, w, go_on);
+	}
+	if (w->weight == 0) {
+		TABLE_DROP(n->caches->commit_windows, w);
+	}
+}
+
+void commit_free_windows(struct node *n)
+{
+	TABLE_FREE(n->caches->commit_windows);
 }
 
 void commit_drop_loads(struct core_commit *c)

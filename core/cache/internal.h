@@ -427,8 +427,7 @@ struct caches {
 	struct core_commit *commits;        /* utlist; owned */
 	struct core_commit *commit_answers; /* utlist by answer_prev/answer_next */
 	struct commit_load *commit_loads; /* uthash: those with bytes in the store, or on the way */
-	size_t commit_flying;             /* the weight of the loads that are submitted */
-	bool commits_throttled;           /* a commit may wait for room in the window */
+	struct commit_window *commit_windows; /* uthash; owned */
 	uint32_t last_stage;
 
 	struct core_cache_op *ops; /* utlist; owned */

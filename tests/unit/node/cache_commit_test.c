@@ -234,12 +234,12 @@ static void a_small_commit_does_not_wait_behind_all_values_of_a_large_one(void *
 	end(&large, ST_OK, CORE_COMMIT_NO_MISS);
 }
 
-static void many_large_commits_wait_for_room_and_a_small_one_does_not(void **state)
+static void many_large_commits_wait_for_room_and_others_do_not(void **state)
 {
 	static const char bytes[256 << 10];
 	struct world *w = *state;
 	const uint64_t index = state_index(state_at(w, 2));
-	struct attempt large[100], small;
+	struct attempt large[30], small, other = {w, 2};
 	char key[32];
 
 	for (unsigned i = 0; i < ARRAY_SIZE(large); i++) {
@@ -251,8 +251,17 @@ static void many_large_commits_wait_for_room_and_a_small_one_does_not(void **sta
 	}
 	small = commit_at(w, 2);
 	writes(&small, "small/a", "x");
+	other.commit = core_commit_new(
+		core_at(w, 2), &(struct core_commit_user){.uid = 1, .privileged = true});
+	core_commit_write(other.commit,
+		&(struct core_commit_write){name_of("other"), .bytes = bytes, .len = sizeof bytes});
+	core_commit_run(other.commit, on_commit, &other);
 	run(&small);
 	settle(w); /* without a tick */
+	assert_answer(&other, ST_OK);
+	assert_in_range(core_commit_version(other.commit, 0) >> VALUE_VERSION_SHIFT, index,
+		index + ARRAY_SIZE(large));
+	core_commit_free(other.commit);
 	assert_answer(&small, ST_OK);
 	assert_in_range(core_commit_version(small.commit, 0) >> VALUE_VERSION_SHIFT, index,
 		index + ARRAY_SIZE(large));
@@ -334,7 +343,7 @@ int main(void)
 		cache_test(commits_that_name_their_keys_in_another_order_do_not_deadlock),
 		cache_test(a_new_directory_is_one_change_and_more_changes_are_refused),
 		cache_test(a_small_commit_does_not_wait_behind_all_values_of_a_large_one),
-		cache_test(many_large_commits_wait_for_room_and_a_small_one_does_not),
+		cache_test(many_large_commits_wait_for_room_and_others_do_not),
 		cache_test(a_directory_that_comes_between_the_parts_refuses_the_commit),
 		cache_test(the_parts_go_with_the_session),
 		cache_test(a_commit_is_refused_beside_an_older_release),
