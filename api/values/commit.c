@@ -39,6 +39,7 @@ struct api_commit {
 	bool has_moved;
 	struct core_lease_op *renewal; /* borrowed from the core, like the next; or NULL */
 	struct core_queue_op *catching_up;
+	struct pace_job taking;
 };
 
 static void commit_free(struct api_commit *c)
@@ -47,6 +48,7 @@ static void commit_free(struct api_commit *c)
 		HASH_DEL(c->api->commits, c);
 	}
 	due_clear(&c->api->dues, &c->due);
+	pace_cancel(&c->api->handlers, &c->taking);
 	core_commit_free(c->commit);
 	commit_body_fini(&c->body);
 	free(c);
@@ -313,7 +315,12 @@ static void take_part(struct api_commit *c)
 	}
 }
 
-/* core_lease_fn */
+static void take_part_now(void *arg)
+{
+	take_part(arg);
+}
+
+/* core_lease_fn. Many requests have waited for the same round of the log. */
 static void on_leased(
 	void *arg, enum status st, const struct core_lease *l, const struct core_lease_lock *lock)
 {
@@ -327,7 +334,8 @@ static void on_leased(
 	}
 	c->lease = l->serial;
 	c->caught_up = true;
-	take_part(c);
+	c->taking = (struct pace_job){.fn = take_part_now, .arg = c};
+	pace_run(&c->api->handlers, &c->taking, http_charged(c->request));
 }
 
 static void on_client_gone(void *arg)

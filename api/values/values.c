@@ -237,6 +237,13 @@ static void walk_again(void *arg)
 	walk(arg);
 }
 
+/* Many requests have waited for the same round of the log. */
+static void walk_in_turn(struct value_op *v)
+{
+	v->walking = (struct pace_job){.fn = walk_again, .arg = v};
+	pace_run(&v->api->handlers, &v->walking, http_charged(v->request));
+}
+
 /* core_queue_fn */
 static void on_caught_up(void *arg, enum status st, uint64_t result)
 {
@@ -245,8 +252,7 @@ static void on_caught_up(void *arg, enum status st, uint64_t result)
 	v->catching_up = NULL;
 	v->caught_up = true;
 	if (st == ST_OK) {
-		v->walking = (struct pace_job){.fn = walk_again, .arg = v};
-		pace_run(&v->api->handlers, &v->walking, http_charged(v->request));
+		walk_in_turn(v);
 	} else {
 		finish(v, st);
 	}
@@ -268,7 +274,7 @@ static void on_leased(
 	v->maker.standby = v->standby ? l->serial : 0;
 	v->lease_ms = l->ttl_ms;
 	v->caught_up = true;
-	walk(v);
+	walk_in_turn(v);
 }
 
 static void on_client_gone(void *arg)
