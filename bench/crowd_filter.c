@@ -55,7 +55,7 @@ void __wrap_node_flush(struct node *n)
 }
 
 /* Each client would walk the heap of all. */
-void __wrap_heap_tick(struct heap *h, uint64_t now_ms)
+void __wrap_heap_tick(struct heap *h, uint64_t now_ms, bool leads)
 {
 }
 

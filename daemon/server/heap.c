@@ -17,6 +17,7 @@
 #define PAUSE_TIMES 1000u
 /* A trim must promise so much, and a quarter of what is used: that room is soon used again. */
 #define GAIN_MIN_BYTES (4u << 20)
+#define LEADER_CHUNKS_MAX (1u << 19) /* each costs a miss of the processor's cache */
 
 static uint64_t processor_us(void)
 {
@@ -60,7 +61,7 @@ void heap_init(void)
 	free(block);
 }
 
-void heap_tick(struct heap *h, uint64_t now_ms)
+void heap_tick(struct heap *h, uint64_t now_ms, bool leads)
 {
 	struct mallinfo2 info;
 	uint64_t began_us;
@@ -68,10 +69,15 @@ void heap_tick(struct heap *h, uint64_t now_ms)
 	if (now_ms < h->due_ms) {
 		return;
 	}
+	h->resident_bytes = resident_bytes();
+	h->due_ms = now_ms + PAUSE_MIN_MS;
+	if (leads && h->free_chunks > LEADER_CHUNKS_MAX) {
+		return;
+	}
 	began_us = processor_us();
 	info = mallinfo2();
+	h->free_chunks = info.ordblks + info.smblks;
 	h->used_bytes = info.uordblks + info.hblkhd;
-	h->resident_bytes = resident_bytes();
 	h->slack_bytes = MIN(h->slack_bytes, slack_bytes(h));
 	if (slack_bytes(h) >= h->slack_bytes + MAX(GAIN_MIN_BYTES, h->used_bytes / 4)) {
 		(void)malloc_trim(0); /* the result says whether there was anything */

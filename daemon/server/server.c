@@ -313,13 +313,30 @@ char *server_store_report(const struct server *s)
 	return redis_servers_report(&servers);
 }
 
+static bool leads(const struct server *s)
+{
+	return !s->o.node.client && raft_role(node_raft(s->node)) == RAFT_LEADER;
+}
+
+static bool has_other_voter(const struct server *s)
+{
+	const struct raft_config *config = raft_config(node_raft(s->node));
+
+	for (size_t i = 0; i < config->n; i++) {
+		if (config->servers[i].voter && config->servers[i].id != s->identity.id) {
+			return true;
+		}
+	}
+	return false;
+}
+
 /* Report the problems of which only daemon/ knows. */
 static void check_machine(struct server *s)
 {
 	struct core *c = node_core(s->node);
 
 	s->checked_ms = uv_now(s->loop);
-	heap_tick(&s->heap, s->checked_ms);
+	heap_tick(&s->heap, s->checked_ms, leads(s) && has_other_voter(s));
 	node_memory(s->node, s->heap.used_bytes, s->heap.resident_bytes);
 	if (s->redis != NULL) {
 		report_store(c, s->redis);
@@ -720,22 +737,9 @@ uint64_t server_data_bytes(const struct server *s)
 	return s->o.store != NULL || s->o.node.client ? 0 : node_bytes_to_read(s->node);
 }
 
-static bool has_other_voter(const struct server *s)
-{
-	const struct raft_config *config = raft_config(node_raft(s->node));
-
-	for (size_t i = 0; i < config->n; i++) {
-		if (config->servers[i].voter && config->servers[i].id != s->identity.id) {
-			return true;
-		}
-	}
-	return false;
-}
-
 bool server_is_sole_voter(const struct server *s)
 {
-	return !s->o.node.client && raft_role(node_raft(s->node)) == RAFT_LEADER &&
-	       !has_other_voter(s);
+	return leads(s) && !has_other_voter(s);
 }
 
 bool server_data_is_gone(const struct server *s)
