@@ -102,7 +102,7 @@ struct adoption {
 	bool keep_waits; /* the predecessor has handed over, and no request has come since */
 };
 
-static void adopt_lock(void *arg, const struct core_leased_lock *lock)
+static bool adopt_lock(void *arg, const struct core_leased_lock *lock)
 {
 	const struct adoption *ad = arg;
 	struct api *a = ad->api;
@@ -115,7 +115,7 @@ static void adopt_lock(void *arg, const struct core_leased_lock *lock)
 	if (!heard && !ad->keep_waits) {
 		/* This does nothing if the claim is that of a request to this process. */
 		core_unlock_leased(a->o.core, lock->name, lock->owner);
-		return;
+		return true;
 	}
 	o = xcalloc(1, sizeof *o);
 	o->api = a;
@@ -133,6 +133,7 @@ static void adopt_lock(void *arg, const struct core_leased_lock *lock)
 		leases_put(a->leases, o->owner, &record);
 		api_promise(a, api_notice_ms(a, o->ttl_ms)); /* as the predecessor may have */
 	}
+	return true;
 }
 
 static void return_locks(struct api *a, struct core_name client)

@@ -40,7 +40,7 @@ struct revocation {
 };
 
 void core_locks_leased(
-	struct core *c, void (*fn)(void *arg, const struct core_leased_lock *lock), void *arg)
+	struct core *c, bool (*fn)(void *arg, const struct core_leased_lock *lock), void *arg)
 {
 	const struct node *n = node_of_core(c);
 	const struct session *s = state_session(n->state, n->lease.session);
@@ -56,8 +56,8 @@ void core_locks_leased(
 			.client = h->task.command,
 		};
 
-		if (h->lease_ms != 0) {
-			fn(arg, &lock);
+		if (h->lease_ms != 0 && !fn(arg, &lock)) {
+			return;
 		}
 	}
 }

@@ -100,19 +100,20 @@ static bool may_be_its_lock(struct reader *r, const struct journal_holder *lock,
 
 /* A client that asks for notice stays to get it, and runs the holder itself, as `coordctl lock run`
  * does. Any other client may have asked on behalf of the reader. */
-static void count_http_lock(void *arg, const struct core_leased_lock *leased)
+static bool count_http_lock(void *arg, const struct core_leased_lock *leased)
 {
 	struct reader *r = arg;
 	const struct fs *fs = r->op->fs;
 	struct holders_client client = holders_client(fs->o.holders, leased->owner);
 	struct journal_holder lock = {.kind = JOURNAL_BY_NAME};
 
-	if (!r->may_hold && client.grant > r->since->grant &&
+	if (client.grant > r->since->grant &&
 		core_lock_held(fs->o.core, leased->owner, NULL) != CORE_FREE) {
 		(void)task_of_since(
 			client.pid, client.seen_at, &lock.holder); /* or stays unknown */
 		r->may_hold = !leased->notice || may_be_its_lock(r, &lock, 0);
 	}
+	return !r->may_hold;
 }
 
 static bool may_hold_any(const struct cached_op *op, const struct cached_moment *since)
@@ -131,7 +132,9 @@ static bool may_hold_any(const struct cached_op *op, const struct cached_moment 
 			return true;
 		}
 	}
-	core_locks_leased(op->fs->o.core, count_http_lock, &r);
+	if (holders_last_client_grant(holders) > since->grant) {
+		core_locks_leased(op->fs->o.core, count_http_lock, &r);
+	}
 	return r.may_hold;
 }
 

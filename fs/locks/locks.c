@@ -49,9 +49,10 @@ static void on_session_lost(void *ctx)
 }
 
 /* A waiter counts too, because a handover reaches it before the log has the grant. */
-static void note_http_lock(void *found, const struct core_leased_lock *lock)
+static bool note_http_lock(void *found, const struct core_leased_lock *lock)
 {
 	*(bool *)found = true;
+	return false;
 }
 
 bool locks_are_held(const struct fs *fs)
@@ -60,7 +61,9 @@ bool locks_are_held(const struct fs *fs)
 	bool found = s->holding != NULL || s->recording != NULL ||
 		     holders_have_names(fs->o.holders) || core_grants_are_delayed(fs->o.core);
 
-	core_locks_leased(fs->o.core, note_http_lock, &found);
+	if (!found) {
+		core_locks_leased(fs->o.core, note_http_lock, &found);
+	}
 	return found;
 }
 

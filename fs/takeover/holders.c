@@ -266,6 +266,11 @@ struct holders_client holders_client(const struct holders *h, uint64_t owner)
 	return c != NULL ? c->is : (struct holders_client){.grant = h->inherited_client_grant};
 }
 
+uint64_t holders_last_client_grant(const struct holders *h)
+{
+	return MAX(h->numbers->to_client, h->inherited_client_grant);
+}
+
 uint64_t holders_last_grant(const struct holders *h)
 {
 	return h->numbers->last;

@@ -50,6 +50,8 @@ struct holders_client {
 void holders_set_client(struct holders *h, uint64_t owner, uint32_t pid);
 void holders_remove_client(struct holders *h, uint64_t owner);
 struct holders_client holders_client(const struct holders *h, uint64_t owner);
+/* No client has a higher `grant`. */
+uint64_t holders_last_client_grant(const struct holders *h);
 
 /* Each holder that is saved gets a larger number. Returns the last one. */
 uint64_t holders_last_grant(const struct holders *h);

@@ -258,10 +258,10 @@ struct core_leased_lock {
 	const char *client; /* the beginning of its name, in CORE_COMMAND_MAX bytes */
 };
 
-/* Calls `fn` for each lock that this node's clients hold or wait for, as the log has it. `fn` may
- * release it. */
+/* Calls `fn` for each lock that this node's clients hold or wait for, as the log has it, until it
+ * returns false. `fn` may release the lock. */
 void core_locks_leased(
-	struct core *c, void (*fn)(void *arg, const struct core_leased_lock *lock), void *arg);
+	struct core *c, bool (*fn)(void *arg, const struct core_leased_lock *lock), void *arg);
 
 #define CORE_NOTICE_MIN_MS 2000u /* arbitrary: for a process to end after SIGTERM */
 

@@ -114,7 +114,7 @@ static void lock_for_client(struct tour *t)
 		tour_answered, t);
 }
 
-static void count_leased(void *tour, const struct core_leased_lock *lock)
+static bool count_leased(void *tour, const struct core_leased_lock *lock)
 {
 	struct tour *t = tour;
 
@@ -123,6 +123,7 @@ static void count_leased(void *tour, const struct core_leased_lock *lock)
 		TOUR_CHECK(t, lock->lease_ms == LEASE_MS && strcmp(lock->client, t->text) == 0);
 		t->calls++;
 	}
+	return true;
 }
 
 static void check_held(struct tour *t)
