@@ -139,6 +139,7 @@ def run(c: Cluster, o: argparse.Namespace) -> list[str]:
         if not re.search(o.only, name):
             continue
         term = c.ask("/raft/status")["term"]
+        probe.take_longest_s()  # of fill_history(), whose move has a flood of its own
         answers = flood()
         results.append(Result(name, probe.take_longest_s(), c.take_longest_turn_ms(), answers))
         print(results[-1], flush=True)

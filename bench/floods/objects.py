@@ -4,6 +4,7 @@ import fcntl
 import json
 import os
 import socket
+import struct
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import cached_property
@@ -134,9 +135,10 @@ def locks(t: Team) -> None:
 
 def ranges(t: Team) -> None:
     """a lock with the most byte ranges"""
+    # They belong to the open file: those of the process would go when a flood closes the lock.
     file = t.server.stack.enter_context(open(t.mount / "locks/app-ranges", "wb"))
     for i in range(t.part(RANGES) - 100):
-        fcntl.lockf(file, fcntl.LOCK_EX, 1, 2 * i)
+        fcntl.fcntl(file, fcntl.F_OFD_SETLK, struct.pack("hhqqi4x", fcntl.F_WRLCK, os.SEEK_SET, 2 * i, 1, 0))
 
 
 OBJECTS: list[Callable[[Team], None]] = [tree, wide, links, large, backlog, locks, ranges]
