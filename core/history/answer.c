@@ -16,6 +16,7 @@
 #define AHEAD_MAX_US UINT64_C(100000)
 #define PAGE_BYTES_MAX (1u << 20) /* arbitrary: a turn stays short */
 #define PATH_BYTES_PER_NAME 32u   /* to walk a path takes about as long as to examine so many */
+#define NAMES_PER_ITEM 16u        /* to list an item takes about as long as to examine so many */
 #define LINKS_MAX 40u             /* as in Linux */
 #define STEPS_MAX 16384u          /* parts of a path with its links; arbitrary */
 /* Each step looks up the path so far; this limits the sum of their lengths. The longest path fits
@@ -61,6 +62,7 @@ static void add_setting(const struct history_inquiry *q, const struct history *h
 
 static void add_item(const struct history_inquiry *q, Wire__HistoryItem *item)
 {
+	*q->examined += NAMES_PER_ITEM;
 	ADD(q, .n_items = 1, .items = &item);
 }
 

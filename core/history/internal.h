@@ -55,6 +55,9 @@ struct history_flush;
 /* Begin to store all changes that any node has made so far at the path and below it. The path
  * is borrowed until the flush is freed. */
 struct history_flush *history_flush_begin(struct node *n, struct core_name path);
+/* Call in each turn. `examined`: as in struct history_inquiry. false: names are left for the next
+ * turn. */
+bool history_flush_list(struct history_flush *f, size_t *examined);
 /* ST_WAITING, ST_OK, or why a change is not stored. */
 enum status history_flush_result(const struct history_flush *f);
 void history_flush_free(struct history_flush *f); /* accepts NULL */

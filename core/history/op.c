@@ -65,9 +65,9 @@ struct history_ops {
 	struct core_history_op *all; /* utlist; owned; the oldest first */
 	uint64_t last_request;
 	size_t n_asked;
-	size_t examined; /* by questions; each turn takes HISTORY_EXAMINED_MAX off */
+	size_t examined; /* by questions and erasures; each turn takes HISTORY_EXAMINED_MAX off */
 	bool is_sealing;
-	bool put_off; /* a question waits for the next turn */
+	bool put_off; /* one of them waits for the next turn */
 };
 
 void history_ops_init(struct node *n)
@@ -419,8 +419,10 @@ static void send_change(struct node *n, struct core_history_op *op)
 
 static void send_if_flushed(struct node *n, struct core_history_op *op)
 {
-	const enum status st = history_flush_result(op->flush);
+	enum status st;
 
+	n->history_ops->put_off |= !history_flush_list(op->flush, &n->history_ops->examined);
+	st = history_flush_result(op->flush);
 	if (st == ST_OK && permit_has_lapsed(n, &op->permit)) {
 		move(op, STEP_QUEUED);
 		op->is_flushed = true;

@@ -616,8 +616,8 @@ void node_flush(struct node *n)
 	takeover_turn(n);
 	if (!n->o.client) {
 		state_begin_slice(n->state, n->o.work_slice);
-		history_ops_begin_turn(n);
 	}
+	history_ops_begin_turn(n);
 	for (int pass = 0; again && pass < PASSES_MAX && !n->failed; pass++) {
 		submit_flush(n);
 		if (n->o.client) {

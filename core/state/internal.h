@@ -232,7 +232,8 @@ struct state {
 
 	/* These are not part of the state. */
 	uint64_t work, slice_end, free_work; /* see work.h */
-	uint64_t walk; /* the number of the present look at the values, by a history */
+	uint64_t walk;          /* the number of the present look at the values, by a history */
+	uint64_t last_dir_move; /* see state_last_dir_move() */
 
 	/* These describe the command being applied. */
 	const Wire__Command *command; /* borrowed */

@@ -109,7 +109,7 @@ static int restore_header(struct state_restore *r, const Wire__SnapHeader *w)
 	}
 	r->step = RESTORE_MEMBERS;
 	r->state->format = MAX(w->format, WIRE_FORMAT);
-	r->state->index = w->index;
+	r->state->index = r->state->last_dir_move = w->index;
 	r->state->epoch = w->epoch;
 	r->state->locks_created = w->locks_created;
 	r->state->queues_created = w->queues_created;

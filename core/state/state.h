@@ -392,6 +392,8 @@ const struct value *state_name_of_line(const struct state *s, uint64_t line);
 const struct value *state_values(const struct state *s);
 /* The value after `file` in that list. If `file` has been removed, the call walks the list. */
 const struct value *state_values_after(const struct state *s, uint64_t file);
+/* No later entry of the log has moved a directory. */
+uint64_t state_last_dir_move(const struct state *s);
 size_t state_n_values(const struct state *s);
 uint64_t state_value_bytes(const struct state *s);
 /* Call `tell` for each piece of the value and its draft that is in the store; returns their

@@ -295,6 +295,9 @@ static enum status rename_value(struct state *s, const Wire__ValueRename *cmd, u
 	if (old != NULL && value_behind(s, old) == value_behind(s, v)) {
 		return ST_OK; /* rename(2) does nothing if both are names of one file */
 	}
+	if (v->directory || (old != NULL && old->directory)) {
+		s->last_dir_move = s->index;
+	}
 	if (cmd->exchange) {
 		if (old != NULL) {
 			exchange(s, v, old);
@@ -326,6 +329,11 @@ static enum status rename_value(struct state *s, const Wire__ValueRename *cmd, u
 	}
 	value_tell(s, v, false);
 	return ST_OK;
+}
+
+uint64_t state_last_dir_move(const struct state *s)
+{
+	return s->last_dir_move;
 }
 
 void value_set_dir_attr(struct state *s, struct value *dir, const Wire__ValueSetAttr *cmd)

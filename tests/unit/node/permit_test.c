@@ -3,7 +3,9 @@
  * their leases. All work is counted, and all time is virtual.
  */
 #include "core/base/base.h"
+#include "core/history/internal.h"
 #include "core/state/history/history.h"
+#include "core/state/values/value.h"
 #include "core/state/work.h"
 #include "include/coordfs/author.h"
 #include "tests/unit/node/cache_node_fixture.h"
@@ -337,6 +339,54 @@ static void work_counts_towards_the_next_snapshot(void **state)
 	assert_true(s->w->boxes[3].snapshot_index > index);
 }
 
+/* Give the listing the rest of a turn, which is enough for half of the names of the directory. */
+static bool list_a_little(struct history_flush *f)
+{
+	size_t examined = HISTORY_EXAMINED_MAX - NAMES / 2;
+	const bool is_done = history_flush_list(f, &examined);
+
+	assert_true(examined <= HISTORY_EXAMINED_MAX + 1);
+	return is_done;
+}
+
+static void an_erasure_lists_in_slices_and_finds_a_directory_that_moves_meanwhile(void **state)
+{
+	struct scene *s = *state;
+	const struct state *known = node_state(node_at(s->w, 2));
+	const uint64_t first = state_value_named(known, s->app, name_of("1"))->file;
+	const uint64_t last = make_in(s->w, s->app, "last");
+	const struct core_cache_create create = {
+		.dir = make_in(s->w, last, "sub"), .name = name_of("secret"), .attr.mode = 0644};
+	const struct core_cache_rename rename = {
+		.from_dir = last, .from = name_of("sub"), .to_dir = first, .to = name_of("sub")};
+	struct one made = {0}, written, moved = {0};
+	struct core_cache_change change;
+	struct history_flush *f;
+
+	made.op = core_cache_create(core_at(s->w, 1), &create, on_done, &made);
+	a_while(s->w);
+	write_begin(s->w, 1, made.result, "new", &change, &written);
+	settle(s->w);
+	assert_answer(&written, ST_OK);
+
+	f = history_flush_begin(node_at(s->w, 2), name_of("app"));
+	settle(s->w);
+	for (unsigned i = 0; i < 3; i++) {
+		assert_false(list_a_little(f));
+	}
+	moved.op = core_cache_rename(core_at(s->w, 1), &rename, on_done, &moved);
+	settle(s->w);
+	assert_answer(&moved, ST_OK);
+	assert_int_equal(core_data_size(state_value(known, made.result)->data), 0);
+	while (!list_a_little(f)) {
+		assert_int_equal(history_flush_result(f), ST_WAITING);
+	}
+	settle(s->w);
+	assert_int_equal(history_flush_result(f), ST_OK);
+	assert_int_equal(core_data_size(state_value(known, made.result)->data), 3);
+	history_flush_free(f);
+}
+
 #define scene_test(name) cmocka_unit_test_setup_teardown(name, scene_new, scene_free)
 
 int main(void)
@@ -351,6 +401,7 @@ int main(void)
 		cmocka_unit_test(a_value_gets_no_more_names_than_the_limit),
 		scene_test(leases_are_renewed_while_a_backlog_of_costly_commands_is_applied),
 		scene_test(work_counts_towards_the_next_snapshot),
+		scene_test(an_erasure_lists_in_slices_and_finds_a_directory_that_moves_meanwhile),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
