@@ -10,13 +10,26 @@
 
 struct moving {
 	struct queue_request base;
-	struct core_move move;
+	struct core_move move; /* with the ids that no part has had yet */
+	bool is_of_all;        /* dead letters, or lost messages */
 	uint64_t found;
 	uint64_t kept;  /* of these */
 	uint64_t ids[]; /* those of `move` */
 };
 
-/* core_queue_fn */
+static core_queue_fn on_moved;
+
+static void move_part(struct moving *m)
+{
+	struct core *core = m->base.api->o.core;
+	struct core_move part = m->move;
+
+	part.n = core_queue_move_part(core, &part);
+	m->move.ids += part.n;
+	m->move.n -= part.n;
+	m->base.op = core_queue_move(core, &part, on_moved, m);
+}
+
 static void on_moved(void *arg, enum status st, uint64_t count)
 {
 	struct moving *m = arg;
@@ -30,10 +43,10 @@ static void on_moved(void *arg, enum status st, uint64_t count)
 	}
 	m->found += count % CORE_MOVE_DROPPED;
 	m->kept += count / CORE_MOVE_KEPT;
-	if (m->move.n == 0 && count > 0) { /* all dead letters, or all lost messages */
+	if (m->is_of_all ? count > 0 : m->move.n > 0 && st == ST_OK) {
 		CORE_ACT_AS(e->api->o.core, &e->author);
 
-		e->op = core_queue_move(e->api->o.core, &m->move, on_moved, m);
+		move_part(m);
 		return;
 	}
 	j = api_begin();
@@ -55,7 +68,7 @@ static void move(struct queue_request *e, const struct core_queue_info *info)
 	m->move.ids = m->ids;
 	/* A worker may be failing what was just requeued. */
 	m->move.up_to = core_queue_last_dead(e->api->o.core, e->queue);
-	e->op = core_queue_move(e->api->o.core, &m->move, on_moved, m);
+	move_part(m);
 }
 
 static void begin_move(struct queue_request e, struct core_move how)
@@ -67,6 +80,7 @@ static void begin_move(struct queue_request e, struct core_move how)
 	m->base.rights = how.requeue ? 02 : 06;
 	m->base.begin = move;
 	m->move = how;
+	m->is_of_all = how.n == 0;
 	for (size_t i = 0; i < how.n; i++) {
 		m->ids[i] = how.ids[i];
 	}

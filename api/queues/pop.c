@@ -68,6 +68,7 @@ struct pop_request {
 	struct core_queue_op *op;
 	struct choice *choice;
 	struct core_batch *batch;
+	struct pace_job answering;
 	struct core_pop *pop;      /* owned: the first message, once it has come */
 	uint64_t queue;            /* of that message */
 	struct leased_pop *leased; /* owned; NULL: the request has no "lease_id" */
@@ -100,6 +101,7 @@ static void stop_asking(struct pop_request *p)
 	if (p->batch != NULL) {
 		core_batch_cancel(TAKE(p->batch));
 	}
+	pace_cancel(&p->api->handlers, &p->answering);
 }
 
 static void stop_renewing(struct leased_pop *l)
@@ -462,8 +464,7 @@ static bool has_same_queues(const struct pop_request *p)
 	return n == p->wanted.from.n;
 }
 
-/* core_batch_fn */
-static void on_messages(void *arg)
+static void use_messages(void *arg)
 {
 	struct pop_request *p = arg;
 	const size_t room = room_in_flight(p); /* other requests may have filled the share since */
@@ -471,7 +472,6 @@ static void on_messages(void *arg)
 	const bool is_there = core_pop_message(p->api->o.core, p->pop, &m);
 	const bool is_purged = !is_there && core_pop_is_removed(p->api->o.core, p->pop);
 
-	p->batch = NULL;
 	if (!has_same_queues(p) || room == 0 || is_purged) {
 		core_pop_return(p->api->o.core, TAKE(p->pop));
 		stop_asking(p);
@@ -488,6 +488,16 @@ static void on_messages(void *arg)
 		answer_messages(p, room);
 	}
 	request_free(p);
+}
+
+/* core_batch_fn. Many batches end at once when their queue has run empty. */
+static void on_messages(void *arg)
+{
+	struct pop_request *p = arg;
+
+	p->batch = NULL;
+	p->answering = (struct pace_job){.fn = use_messages, .arg = p};
+	pace_run(&p->api->handlers, &p->answering, http_charged(p->request));
 }
 
 /* choice_fn. The batches of a caller together ask for no more than it may have in flight. */
@@ -516,7 +526,7 @@ static void on_chosen(void *arg, enum status st, struct core_pop *pop, uint64_t 
 			p->api->o.core, pop, p->batched, BATCH_BYTES_MAX, on_messages, p);
 	}
 	if (p->batch == NULL) {
-		on_messages(p);
+		use_messages(p);
 	}
 }
 

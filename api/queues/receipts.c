@@ -21,6 +21,9 @@ struct receipt_request {
 	struct core_receipt_result result;
 	uint64_t lease; /* its serial, once it is renewed */
 	struct core_promise of_lease;
+	/* Under a lease, a list of large messages goes to the log in parts. */
+	size_t n_logged, n_of_part;
+	enum status of_parts; /* ST_OK or ST_STALE */
 	/* At most one of these is under way. */
 	struct core_forward *forward;
 	struct core_lease_op *renewal;
@@ -209,29 +212,68 @@ void api_promise_of_lease(const struct api *a, const struct core_lease *l, struc
 	p->lease_ms = api_until_expiry(a, l->bearer, l->sure_ms);
 }
 
-static void ask_log(struct receipt_request *e);
+static core_queue_fn on_logged;
 
-/* core_queue_fn */
+static struct core_receipt next_part(const struct receipt_request *e)
+{
+	struct core_receipt part = e->receipt;
+	struct core_queue_info info;
+
+	part.ids += e->n_logged;
+	part.n -= e->n_logged;
+	if (part.n > 1 && core_queue_find(e->api->o.core, part.queue, &info)) {
+		part.n = core_queue_move_part(e->api->o.core,
+			&(struct core_move){info.queue, .ids = part.ids, .n = part.n});
+	}
+	return part;
+}
+
+/* The result of the last part, with the bits of the earlier ones. */
+static void add_result(struct receipt_request *e, const struct core_receipt_result *of_part)
+{
+	const struct core_receipt_result before = e->result;
+
+	e->result = *of_part;
+	memset(e->result.found, 0, sizeof e->result.found);
+	for (size_t i = 0; i < e->n_logged + e->n_of_part; i++) {
+		if (i < e->n_logged ? core_receipt_found(&before, i)
+				    : core_receipt_found(of_part, i - e->n_logged)) {
+			core_receipt_set_found(&e->result, i);
+		}
+	}
+	e->result.promise.ttl_ms = e->of_lease.ttl_ms;
+	e->result.promise.lease_ms = e->of_lease.lease_ms;
+}
+
+static void ask_log(struct receipt_request *e)
+{
+	for (; e->n_logged < e->receipt.n; e->n_logged += e->n_of_part) {
+		const struct core_receipt part = next_part(e);
+		struct core_receipt_result result;
+
+		e->n_of_part = part.n;
+		e->op = core_lease_receipt(e->api->o.core, e->lease, &part, &result, on_logged, e);
+		add_result(e, &result);
+		if (e->op != NULL) {
+			return;
+		}
+	}
+	finish(e, e->of_parts);
+}
+
 static void on_logged(void *arg, enum status st, uint64_t result)
 {
 	struct receipt_request *e = arg;
 
 	e->op = NULL;
-	if (st == ST_DENIED || st == ST_NOT_FOUND) {
-		ask_log(e);
-	} else {
+	if (st == ST_OK || st == ST_STALE) {
+		e->of_parts = st == ST_STALE ? st : e->of_parts;
+		e->n_logged += e->n_of_part;
+	} else if (st != ST_DENIED && st != ST_NOT_FOUND) {
 		finish(e, st);
+		return;
 	}
-}
-
-static void ask_log(struct receipt_request *e)
-{
-	e->op = core_lease_receipt(e->api->o.core, e->lease, &e->receipt, &e->result, on_logged, e);
-	e->result.promise.ttl_ms = e->of_lease.ttl_ms;
-	e->result.promise.lease_ms = e->of_lease.lease_ms;
-	if (e->op == NULL) {
-		finish(e, ST_OK);
-	}
+	ask_log(e);
 }
 
 /* core_lease_fn. A lease that has ended has no messages, but their fate may be known. */

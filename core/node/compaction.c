@@ -21,6 +21,7 @@
 #include "core/history/history_ops.h"
 #include "core/node/internal.h"
 #include "core/plant.h"
+#include "core/queues/queues.h"
 #include "core/state/work.h"
 
 /* Locks of a replaced state to free in one turn: this takes about as long as loading a slice. */
@@ -142,7 +143,8 @@ bool node_wants_turn(const struct node *n)
 	return (c->taking != NULL && c->buffered <= BUFFERED_MAX) || c->loading != NULL ||
 	       c->freeing != NULL || node_has_answers(n) || clients_want_turn(n) ||
 	       (!n->o.client && raft_is_applying(n->raft)) || rebuild_wants_turn(n) ||
-	       caches_want_turn(n) || state_is_unfinished(n->state) || history_ops_want_turn(n);
+	       caches_want_turn(n) || state_is_unfinished(n->state) || history_ops_want_turn(n) ||
+	       queues_want_turn(n);
 }
 
 void compaction_applied(struct node *n, size_t bytes)

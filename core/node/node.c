@@ -618,6 +618,7 @@ void node_flush(struct node *n)
 		state_begin_slice(n->state, n->o.work_slice);
 	}
 	history_ops_begin_turn(n);
+	queues_begin_turn(n);
 	for (int pass = 0; again && pass < PASSES_MAX && !n->failed; pass++) {
 		submit_flush(n);
 		if (n->o.client) {

@@ -99,7 +99,8 @@ static void submit(struct node *n, struct queue_acks *a)
 	Wire__EndedJob *finished[ACKS_MAX];
 	Wire__QueueAck w = WIRE__QUEUE_ACK__INIT;
 	Wire__Command *command = WIRE_COMMAND(QUEUE_ACK, queue_ack, &w);
-	size_t bytes = 0;
+	const struct queue *q = state_queue_of_serial(n->state, a->queue);
+	size_t bytes = 0, named = 0;
 	struct core_pop *ends = NULL;
 	struct core_pop *p;
 
@@ -107,7 +108,9 @@ static void submit(struct node *n, struct queue_acks *a)
 	w.ids = ids;
 	w.attempts = attempts;
 	w.finished = finished;
-	while ((p = a->pops) != NULL && w.n_ids < ACKS_MAX && !waits(n, p)) {
+	while ((p = a->pops) != NULL && w.n_ids < ACKS_MAX && named < QUEUE_NAMED_BYTES &&
+		!waits(n, p)) {
+		named += queue_named_bytes(q, p->id);
 		bytes += packed_bytes(p);
 		if (w.n_ids > 0 && bytes > CORE_MESSAGE_MAX) {
 			break;
@@ -124,7 +127,8 @@ static void submit(struct node *n, struct queue_acks *a)
 	a->n_flying++;
 	finish_complete(n, command);
 	pops_end(n, command, ends);
-	if (w.n_ids < ACKS_URGENT && bytes <= CORE_MESSAGE_MAX && !is_urgent(n, w.queue)) {
+	if (w.n_ids < ACKS_URGENT && bytes <= CORE_MESSAGE_MAX && named < QUEUE_NAMED_BYTES &&
+		!is_urgent(n, w.queue)) {
 		submit_patient(n);
 	}
 }

@@ -52,6 +52,8 @@ static void submit(struct node *n, const struct owned_queue *o, struct failures 
 
 void ended_submit(struct node *n, struct owned_queue *o)
 {
+	const struct queue *q = state_queue_of_serial(n->state, o->queue);
+	uint64_t named = 0;
 	struct failures f;
 	struct delivery *d;
 
@@ -63,8 +65,10 @@ void ended_submit(struct node *n, struct owned_queue *o)
 		}
 		d->said = state_epoch(n->state);
 		add(&f, d);
-		if (f.n == FAILURES_MAX) {
+		named += queue_named_bytes(q, d->id);
+		if (f.n == FAILURES_MAX || named >= QUEUE_NAMED_BYTES) {
 			submit(n, o, &f);
+			named = 0;
 		}
 	}
 	if (f.n > 0) {

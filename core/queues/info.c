@@ -127,6 +127,25 @@ bool core_queue_dead_letters(struct core *c, uint64_t queue, struct core_queue_i
 	return dead != NULL && core_queue_info(c, dead->serial, ret_info);
 }
 
+size_t core_queue_move_part(struct core *c, const struct core_move *move)
+{
+	const struct state *s = node_of_core(c)->state;
+	const struct queue *q = state_queue_of_serial(s, move->queue);
+	const struct queue *places[] = {
+		q, q != NULL ? q->delayed : NULL, q != NULL ? queue_dead_letters(s, q) : NULL};
+	uint64_t named = 0;
+	size_t n = 0;
+
+	for (; n < move->n && named < QUEUE_NAMED_BYTES; n++) {
+		for (size_t i = 0; i < ARRAY_SIZE(places); i++) {
+			named += places[i] != NULL ? queue_named_bytes(places[i],
+							     queue_id_of(places[i], move->ids[n]))
+						   : 0;
+		}
+	}
+	return n;
+}
+
 uint64_t core_queue_last_dead(struct core *c, uint64_t queue)
 {
 	struct core_queue_info dead;

@@ -411,6 +411,9 @@ struct queues {
 	struct core_pop *pops_by_number;
 	struct core_pop *pop_work;
 	struct core_pop *pop_answers;
+	/* Of the messages that this turn has given as their owner, and has taken for its pops. */
+	uint64_t given_bytes, taken_bytes;
+	bool takes_later; /* a message waits for the next turn, and later ones must not pass it */
 	/* Uthash; owned: failures that are not applied yet, by queue. New pops of such a queue
 	 * wait, or they would be given later messages before the failed one is back at the head. */
 	struct count *failing;
@@ -485,6 +488,10 @@ struct queues {
 };
 
 /* --- between its files ---------------------------------------------------------------------- */
+
+/* queues.c */
+/* Are so many bytes of messages enough for one turn? */
+bool queues_slice_is_over(const struct node *n, uint64_t bytes);
 
 /* op.c */
 /* Begin an operation whose command may use the reserve of a full disk. */

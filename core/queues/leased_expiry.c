@@ -95,23 +95,28 @@ void leased_tick(struct node *n)
 	uint64_t ids[BATCH_MAX];
 	uint32_t attempts[BATCH_MAX];
 	struct expired e = {.of = {.ids = ids, .attempts = attempts}};
+	uint64_t named = 0;
 
 	if (!node_lives(n) || n->stopping || n->draining || n->queues->n_expiring > 0 ||
 		n->now_ms < n->queues->leased_walk_ms) {
 		return;
 	}
 	n->queues->leased_walk_ms = n->now_ms + WALK_MS;
-	for (const struct leased_message *m = state_all_leased(n->state); m != NULL;
-		m = m->hh_public.next) {
+	for (const struct leased_message *m = state_all_leased(n->state);
+		m != NULL && named < QUEUE_NAMED_BYTES; m = m->hh_public.next) {
 		const enum expiry why = expiry_of(n, m);
 
 		/* A message that is damaged here may be lost, and then no node could fail it. */
 		if (why != EXPIRY_NONE && queue_owner(n, m->queue->serial) == n->o.raft.id &&
 			queue_is_readable(m->queue, m->id)) {
 			add(n, &e, m, why);
+			named += queue_named_bytes(m->queue, m->id);
 		}
 	}
 	if (e.of.n > 0) {
 		submit(n, &e);
+	}
+	if (named >= QUEUE_NAMED_BYTES) {
+		n->queues->leased_walk_ms = n->now_ms;
 	}
 }

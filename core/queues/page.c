@@ -45,7 +45,8 @@ struct filling {
 	struct page *page;
 	const struct node *node;
 	const struct core_listing *listing;
-	size_t len; /* of its messages, each with a newline */
+	size_t len;  /* of its messages, each with a newline */
+	size_t read; /* their bytes, also if the page leaves them out */
 };
 
 /* If the job was given back after its last failure, that reason takes the place of the failure. */
@@ -72,11 +73,13 @@ static bool add(struct filling *f, const struct queue *q, const struct message *
 	if (f->len > 0 && f->len + len >= f->listing->bytes) {
 		return false;
 	}
-	if (page->wire.n_messages == PAGE_MESSAGES_MAX || f->len >= PAGE_BYTES_MAX) {
+	if (page->wire.n_messages == PAGE_MESSAGES_MAX || f->len >= PAGE_BYTES_MAX ||
+		f->read >= QUEUE_NAMED_BYTES) {
 		page->wire.more = true;
 		return false;
 	}
 	f->len += len + 1;
+	f->read += is_stored(&m->stored) ? 0 : m->len;
 	page->wire.messages[page->wire.n_messages++] = w;
 	wire__looked_message__init(w);
 	w->id = m->id;

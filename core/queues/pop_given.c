@@ -60,7 +60,9 @@ void pop_look_for_message(struct node *n, struct core_pop *p)
 {
 	struct message m;
 
-	if (pop_message(n, p, &m)) {
+	if (n->queues->takes_later || queues_slice_is_over(n, n->queues->taken_bytes)) {
+		n->queues->takes_later = true;
+	} else if (pop_message(n, p, &m)) {
 		if (is_stored(&m.stored) && p->bytes == NULL) {
 			pop_work_done(n, p);
 			p->fetch = store_fetch(n, &m.stored, m.len, fetched, p);
@@ -77,6 +79,7 @@ void pop_look_for_message(struct node *n, struct core_pop *p)
 			return;
 		}
 		pop_work_done(n, p);
+		n->queues->taken_bytes += m.len;
 		p->state = POP_HELD;
 		if (!n->o.client) {
 			p->public_id =

@@ -181,6 +181,7 @@ void pops_turn(struct node *n)
 {
 	struct core_pop *p, *next;
 
+	n->queues->takes_later = false;
 	/* First: a pop that asks again returns those behind it, and all must ask in their order. */
 	DL_FOREACH_SAFE2 (node_lives(n) ? n->queues->pop_work : NULL, p, next, work_next) {
 		if (p->state == POP_GIVEN) {

@@ -2,6 +2,7 @@
  * queues.c - passes events, frames and turns on to the other files of queues/: see internal.h.
  */
 #include "core/queues/internal.h"
+#include "core/state/work.h"
 #include "core/store/store.h"
 #include "core/plant.h"
 
@@ -159,6 +160,21 @@ void queues_tick(struct node *n)
 	forwards_tick(n);
 	leased_tick(n);
 	finish_tick(n);
+}
+
+bool queues_slice_is_over(const struct node *n, uint64_t bytes)
+{
+	return bytes >= WORK_MESSAGE_BYTES * n->o.work_slice;
+}
+
+void queues_begin_turn(struct node *n)
+{
+	n->queues->given_bytes = n->queues->taken_bytes = 0;
+}
+
+bool queues_want_turn(const struct node *n)
+{
+	return queues_slice_is_over(n, MAX(n->queues->given_bytes, n->queues->taken_bytes));
 }
 
 void queues_turn(struct node *n)

@@ -34,6 +34,9 @@ void queues_frame(struct node *n, uint64_t from, const Wire__Frame *f);
 void queues_peer_up(struct node *n, uint64_t peer);
 void queues_tick(struct node *n);
 void queues_note_waits(const struct node *n, struct waits *w);
+void queues_begin_turn(struct node *n);
+/* May messages have been left for the next turn? */
+bool queues_want_turn(const struct node *n);
 /* Send frames and submit commands, at the end of a turn. */
 void queues_turn(struct node *n);
 /* As node_next_turn_ms(). */

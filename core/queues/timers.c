@@ -194,13 +194,15 @@ static void submit_due(struct node *n, struct queue_timers *t, const struct queu
 	uint64_t ids[CORE_MOVE_MAX];
 	uint32_t attempts[CORE_MOVE_MAX];
 	Wire__QueueAck w = WIRE__QUEUE_ACK__INIT;
+	uint64_t named = 0;
 
 	w.queue = t->queue;
 	w.due = ids;
 	w.due_attempts = attempts;
-	for (size_t i = 0; has_due(n, t) && i < CORE_MOVE_MAX; i++) {
+	for (size_t i = 0; has_due(n, t) && i < CORE_MOVE_MAX && named < QUEUE_NAMED_BYTES; i++) {
 		struct timer timer = heap_take(t);
 
+		named += queue_named_bytes(q, timer.id);
 		if (queue_is_readable(q, timer.id)) {
 			ids[w.n_due++] = timer.id;
 			attempts[w.n_due_attempts++] = timer.attempt;

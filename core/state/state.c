@@ -491,6 +491,7 @@ static int apply_in_slice(struct state *s, uint64_t index, const Wire__Command *
 
 int state_apply(struct state *s, uint64_t index, const void *command, size_t len)
 {
+	const uint64_t loaded = backlog_loaded_bytes(s->backlog);
 	struct scratch scratch;
 	Wire__Command *cmd;
 	int rc;
@@ -516,6 +517,7 @@ int state_apply(struct state *s, uint64_t index, const void *command, size_t len
 		s->slice_end += s->free_work;
 		rc = apply_in_slice(s, index, cmd);
 		s->slice_end -= s->free_work;
+		s->work += (backlog_loaded_bytes(s->backlog) - loaded) / WORK_MESSAGE_BYTES;
 		s->work -= MIN(s->work - work, s->free_work);
 	}
 	scratch_fini(&scratch);

@@ -13,6 +13,9 @@
 /* To look up, make or free a name, an entry of a history, a lock or a message. */
 #define WORK_OF_OBJECT UINT64_C(32)
 
+/* To read or copy so many bytes of messages is one step. */
+#define WORK_MESSAGE_BYTES 16u
+
 /* Each command may do this part of a slice for free. Ordinary commands need no more, so only their
  * bytes limit a turn, and no load of them piles up. */
 #define WORK_FREE_PART 256

@@ -382,6 +382,8 @@ struct core_move {
  */
 struct core_queue_op *core_queue_move(
 	struct core *c, const struct core_move *move, core_queue_fn *done, void *arg);
+/* How many of the first ids one move should have, so that it takes no server long. */
+size_t core_queue_move_part(struct core *c, const struct core_move *move);
 
 enum core_purge_what {
 	CORE_PURGE_ALL, /* what waits, is delayed or is in flight */

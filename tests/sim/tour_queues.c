@@ -209,10 +209,11 @@ static void await_one_job(struct tour *t)
 static void remove_job(struct tour *t)
 {
 	const uint64_t id = message_of(t).public_id;
+	const struct core_move move = {t->queue, .ids = &id, .n = 1};
 
 	TOUR_CHECK(t, !core_pop_is_removed(t->core, t->pop));
-	(void)core_queue_move(
-		t->core, &(struct core_move){t->queue, .ids = &id, .n = 1}, tour_answered, t);
+	TOUR_CHECK(t, core_queue_move_part(t->core, &move) == 1);
+	(void)core_queue_move(t->core, &move, tour_answered, t);
 }
 
 static void check_removed(struct tour *t)

@@ -112,6 +112,7 @@ unit_tests = [
   ['node/node_snapshot', 'core', [], node_world],
   ['node/problem_table', 'core'],
   ['node/queue_ahead', 'core', [], node_world],
+  ['node/queue_slices', 'core', [], node_world],
   ['node/queue_check', 'core', [], node_world],
   ['node/queue_confirm', 'core', [], node_world],
   ['node/queue_finished', 'core', [], node_world],

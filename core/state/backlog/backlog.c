@@ -220,6 +220,7 @@ static void load(struct message_chunk *c)
 	if (!backlog_read(c, record)) {
 		return;
 	}
+	c->queue->backlog->loaded_bytes += len;
 	if (chunk_from_record(c, record, len)) {
 		backlog_used(c);
 	} else {
@@ -236,6 +237,11 @@ bool backlog_load(struct message_chunk *c)
 		damage_hurry(c);
 	}
 	return c->slots != NULL;
+}
+
+uint64_t backlog_loaded_bytes(const struct backlog *b)
+{
+	return b != NULL ? b->loaded_bytes : 0;
 }
 
 void backlog_take_back(struct message_chunk *c)

@@ -97,6 +97,8 @@ void backlog_started(struct backlog *b, uint64_t index);
 
 /* Give back memory that is beyond the limits. Accepts NULL. */
 void backlog_trim(struct backlog *b);
+/* Grows with each chunk that is read into memory. Accepts NULL. */
+uint64_t backlog_loaded_bytes(const struct backlog *b);
 /* After env->write() has refused, chunks stay in memory until this is called. */
 void backlog_retry(struct backlog *b);
 

@@ -58,6 +58,7 @@ struct backlog {
 	struct chunk_list lists[CHUNK_LISTS_];
 	struct backlog_usage usage; /* without `unsaved`, `wasteful` and `unrepaired` */
 	uint64_t doomed_bytes;      /* of files that have `remove_at` */
+	uint64_t loaded_bytes;      /* of all chunks that were read into memory */
 	unsigned holds;
 	uint64_t keep_after;
 	bool scarce;

@@ -260,6 +260,18 @@ bool queue_is_readable_from(const struct queue *q, uint64_t id)
 	return q == NULL || is_readable_at(&q->messages, messages_chunk_from(&q->messages, id));
 }
 
+uint64_t queue_named_bytes(const struct queue *q, uint64_t id)
+{
+	size_t i;
+
+	if (q == NULL || q->messages.n == 0) { /* a client has no chunks */
+		return q != NULL ? q->messages.bytes / MAX(q->messages.depth, 1) : 0;
+	}
+	i = chunk_with(&q->messages, id);
+	return i < q->messages.n ? chunk_at(&q->messages, i)->held / chunk_at(&q->messages, i)->n
+				 : 0;
+}
+
 uint64_t queue_first_id(const struct queue *q)
 {
 	return q->messages.n > 0 ? chunk_first_id(chunk_at(&q->messages, 0)) : 0;

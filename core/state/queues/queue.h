@@ -275,6 +275,12 @@ bool queue_message_from(const struct queue *q, uint64_t id, struct message *ret_
 bool queue_is_readable(const struct queue *q, uint64_t id);
 bool queue_is_readable_from(const struct queue *q, uint64_t id);
 
+/* Each server may have to read the messages that a command names from its disk, and to write them
+ * again. So a command names no further one once they have so many bytes. Arbitrary. */
+#define QUEUE_NAMED_BYTES (8u << 20)
+/* About these bytes for one message, without reading it. Accepts NULL. */
+uint64_t queue_named_bytes(const struct queue *q, uint64_t id);
+
 /* NULL: the message has no retry delay. */
 const struct retry *queue_retry(const struct queue *q, uint64_t id);
 /* What is left of the delay at this time: never more than all of it, whatever the clocks say. */

@@ -43,6 +43,23 @@ any_node_ends_a_delivery_of_a_lease() {
 	answers 409 .done ask 2 ack renamed "\"lease_id\":\"w\",\"id\":$(jq '.[1]' <<<"$ids")"
 }
 
+# Each list has more bytes of messages than one command may name.
+long_lists_of_large_messages_get_one_answer() {
+	local i ids=()
+	for i in {1..30}; do
+		printf '%900000s\n' "$i"
+	done >"$(queue 1 large)"
+	chmod 666 "$(queue 1 large)"
+	for i in {1..30}; do
+		ids+=("$(ask 1 pop large '"lease_id":"large","ttl":600,"timeout":60' | field '.id | tojson')")
+	done
+	local IFS=,
+	answers 200 '.count == 12' ask 2 remove large "\"ids\":[${ids[*]:12:12}]"
+	answers 200 "(.acked | not) and .not_held == [${ids[*]:12:12}]" ask 3 ack large "\"lease_id\":\"large\",\"ids\":[${ids[*]:0:29}]"
+	answers 200 .acked ask 3 ack large "\"lease_id\":\"large\",\"ids\":[${ids[29]}]"
+	is_empty large
+}
+
 a_job_is_not_done_in_another_queue() {
 	local job name
 	for name in around between around; do
@@ -249,6 +266,7 @@ an_acknowledgement_outlasts_an_outage_within_its_lease() {
 
 run_cases \
 	any_node_ends_a_delivery_of_a_lease \
+	long_lists_of_large_messages_get_one_answer \
 	a_job_is_not_done_in_another_queue \
 	a_message_goes_back_when_its_time_or_its_lease_ends \
 	a_pop_that_waits_renews_its_lease_and_keeps_a_later_ttl \
