@@ -379,11 +379,14 @@ static void pushed_again(void *arg, enum status st, uint64_t id)
 }
 
 /* Keys go early if the clocks are set forward while all servers are stopped. Only a node with a
- * lease has shown whether that has happened. */
+ * lease has shown whether that has happened. It is the same if a server with a wrong clock is left
+ * alone before its first lease, while its push waits. */
 static bool keys_are_kept(const struct sim *s, uint64_t node)
 {
+	const bool may_be_wrong = s->wall_clocks.misled || s->nodes[node].wall.wrong_ms != 0;
+
 	return wall_clocks_slack_us(s) <= KEY_SLACK_US &&
-	       (!s->wall_clocks.misled || node_lives(s->nodes[node].node));
+	       (!may_be_wrong || node_lives(s->nodes[node].node));
 }
 
 static void push_again(struct roamer *w, uint64_t node)

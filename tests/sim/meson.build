@@ -163,6 +163,7 @@ foreach name, run : {
   'deposed_leader': ['70986', '--plain', 'mounts,queues,store,backlog,new-options,drift,moments,kills,damage,rules,ephemeral,cluster-leases'], # it needs a snapshot, though its log is long enough
   'waiting_pushes': ['916', '--sessions', 'mounts,queues,values,backlog,moments,damage'], # behind delayed jobs in a full queue
   'early_stamp': ['3813', '--short-leaders', 'mounts,queues,store,backlog,drift,moments,kills,damage'], # a leader's own command from before it knew the time
+  'left_alone': ['700006', '--members', 'takeovers,queues,new-options,cluster-leases,roaming,restores'], # with a wrong clock, before it knew the time
   'late_frames': ['4749', '--plain', 'mounts,takeovers,store,new-options,moments,kills'], # on a link that was slow until the faults stopped
 }
   test('sim_' + name, sim, args: ['--seed', run[0], run[1], '--exact', '--with', run[2]], suite: 'sim', timeout: 300)
