@@ -18,6 +18,7 @@
 #define STEP_US (50 * SIM_MS)
 #define WITHIN_US (60000 * SIM_MS) /* far more than a pass takes */
 #define NAME "compared"
+#define SLICE_MAX 2048u
 
 /* Those that get a planted difference. tests/unit/node/altered_snapshot_test.c has all. */
 static const char *const part_names[] = {"values", "queues", "locks"};
@@ -52,12 +53,22 @@ static void request(struct sim *s, struct sim_event *e)
 void comparisons_start(struct sim *s)
 {
 	/* A slice may hold one object, or all of a part. */
-	const uint32_t size = (uint32_t)rng_magnitude(&s->rng, 1, 2048);
+	const uint32_t size = (uint32_t)rng_magnitude(&s->rng, 1, SLICE_MAX);
 
 	for (unsigned id = 1; id <= SIM_IDS_MAX; id++) {
 		s->nodes[id].options.compared_slice_size = size;
 	}
 	sim_at(s, s->now_us, 0, request);
+}
+
+void comparisons_hurry(struct sim *s, bool on)
+{
+	struct sim_node *servers[SIM_IDS_MAX];
+
+	for (size_t i = find_servers(s, servers); i-- > 0;) {
+		servers[i]->node->o.compared_slice_size =
+			on ? SLICE_MAX : servers[i]->options.compared_slice_size;
+	}
 }
 
 /* --- a planted difference ------------------------------------------------------------------- */

@@ -316,6 +316,7 @@ void heal_run(struct sim *s)
 	chaos_stop(s);
 	net_heal_all(s);
 	repair(s);
+	comparisons_hurry(s, true);
 	settle(s, "liveness", SETTLE_MS + 2 * s->profile.ttl_ms);
 	/* A leader may step down late, because it heard too little while there were faults. */
 	sim_run_until(s, s->now_us + QUIET_MS * SIM_MS);
@@ -332,6 +333,7 @@ void heal_run(struct sim *s)
 	mounts_check_idle(s);
 	mounts_check_busy(s);
 	ephemeral_outlast_outage(s);
+	comparisons_hurry(s, false);
 	SIM_TRACE(s, 0, "heal", "events=%" PRIu64 " grants=%" PRIu64 " lost=%" PRIu64, s->n_events,
 		s->n_grants, s->n_lost);
 }

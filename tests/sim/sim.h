@@ -745,6 +745,8 @@ void heal_run(struct sim *s);
 
 /* Call it before the nodes start. */
 void comparisons_start(struct sim *s);
+/* A pass in tiny slices keeps the log busy for longer than the cluster has to come to rest. */
+void comparisons_hurry(struct sim *s, bool on);
 /* Call it last: the states of the servers differ afterwards. */
 void comparisons_find_planted(struct sim *s);
 
