@@ -14,6 +14,7 @@ from rig import proxy as proxies
 from rig.runtimes import LANGUAGES
 
 WORKLOADS_PER_RUN = 4
+DEALT_WORKLOADS = [name for name in WORKLOADS if name != "bank"]  # that one is light, and runs beside them
 FAULTS_PER_RUN = 4
 FIXED_SEEDS = 14
 FOUND_SEEDS = [124973465, 831626049]  # they have found a fault, and run with the fixed ones
@@ -59,7 +60,7 @@ class Mix:
         self.seed, self.seconds = seed, seconds
         # The few seeds with the defaults take their own turns, so that they have every workload too.
         hand = seed // DEFAULTS_EVERY if seed % DEFAULTS_EVERY == 2 else seed
-        self.workloads = workloads or deal(list(WORKLOADS), WORKLOADS_PER_RUN, hand)
+        self.workloads = workloads or deal(DEALT_WORKLOADS, WORKLOADS_PER_RUN, hand)
         rounds, place = divmod(seed, THEMES_EVERY)
         self.has_one_victim = not workloads and not faults and place in THEMES
         if self.has_one_victim:
@@ -75,6 +76,8 @@ class Mix:
             self.services = LANGUAGES if seed % 2 else ["go", "python"]
         if self.services:
             self.workloads = workloads or []
+        if not workloads and not self.services and not self.has_bulk and has_turn("bank", 2, 3, seed):
+            self.workloads = [*self.workloads, "bank"]
         turn = seed - rounds * len(THEMES) - sum(theme < place for theme in THEMES)
         self.only_trims = faults == ["trim"]
         # Upgrades and crashes are the commonest faults, and the quickest.

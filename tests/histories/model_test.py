@@ -66,6 +66,14 @@ def program(op, left, **fields):
     return [call(op, 1, queue="q", script="", **fields), call("left", 9, queue="q", jobs=left, done=["a"])]
 
 
+def transfer(began, name="t", **fields):
+    return call("transfer", began, name=name, serials={"bank/a": 2, "bank/b": 2}, **fields)
+
+
+def balance(began, key, name, serial, **fields):
+    return call("balance", began, key=f"bank/{key}", way="file", name=name, serial=serial, **fields)
+
+
 END = call("results", 99, jobs=[])
 WRONG = {
     "the_cluster_works_again": [call("probe", 1, job=None)],
@@ -141,6 +149,11 @@ WRONG = {
     "appends_stay_in_order": [call("append", 1, value="a"), call("append", 2, value="b"),
                               call("whole_log", 9, words=["b", "a"])],
     "a_counter_repeats_no_number": [call("add", 1, number=2), call("add", 2, number=1)],
+    "transfers_keep_their_sum": [call("audit", 1, amounts=[1000, 1000, 1000, 990])],
+    "a_commit_happens_only_on_its_conditions": [transfer(1), transfer(2, "u")],
+    "an_answered_commit_is_never_lost": [transfer(1), balance(9, "a", "s", 1)],
+    "no_reader_sees_half_of_a_commit": [transfer(1, ended=9), balance(2, "a", "t", 2),
+                                        balance(3, "b", "s", 1, machine=2)],
     "a_past_moment_has_the_tree_of_that_time": [call("kept_change", 1, name="w", tree={"": [0o750, None]}),
                                                 call("past_read", 3, moment=2, at=2, trees={})],
     "a_past_moment_never_changes": [call("past_read", 3, moment=2, trees={}),
@@ -151,6 +164,16 @@ WRONG = {
 }
 # Wrong histories with a fault or an error that excuses less than it may seem to.
 NOT_EXCUSED = [
+    ("a_commit_happens_only_on_its_conditions", [transfer(1, error="503"), transfer(2, "u"), balance(3, "a", "t", 2)]),
+    ("a_commit_happens_only_on_its_conditions", [transfer(1, holds_lock=False)]),
+    ("a_commit_happens_only_on_its_conditions", [transfer(1, refused=True), balance(2, "a", "t", 2)]),
+    ("an_answered_commit_is_never_lost", [transfer(1), fault(1.1, 5, "power_cut", harm={"1": ANY_HARM}),
+                                          balance(9, "a", "u", 2)]),
+    ("no_reader_sees_half_of_a_commit", [transfer(1, error="503"), fault(1, 5, "power_cut", harm={"1": ANY_HARM}),
+                                         balance(2, "a", "t", 2), balance(3, "b", None, 0)]),
+    ("no_reader_sees_half_of_a_commit", [transfer(1, ended=9), call("receipts", 2, names=["t"]),
+                                         balance(3, "b", "s", 1)]),
+    ("no_reader_sees_half_of_a_commit", [balance(1, "a", None, 0, torn="0 bytes")]),
     ("a_job_ends_with_its_fsync", [push(0, queue="services"), *synced(2), call("rest", 9, jobs=["a"]),
                                    fault(2.1, 5, "power_cut", harm={"1": ANY_HARM})]),
     ("a_job_ends_with_its_fsync", [push(0, queue="services"), *synced(2), *synced(2.1)]),
@@ -241,6 +264,8 @@ def the_fixed_seeds_give_each_feature_a_part():
     for least, names in (4, [*WORKLOADS, "rules", "restore"]), (2, ["nginx", "haproxy", "Redis", "no supervisor"]):
         assert all(seeds[name] >= least for name in names), seeds
     assert all(seeds[kind] for kind in Faults.KINDS + BAD_DAYS), seeds
+    with_bank = {name for mix in mixes if "bank" in mix.workloads for name in [*mix.features(), *mix.faults]}
+    assert {"Redis", "rules", "restore", "partition", "blackout", "slow_link"} <= with_bank, with_bank
 
 
 def each_feature_also_runs_with_the_defaults():

@@ -4,6 +4,7 @@ Each write has a new word, and fills the value with it. The calls "read" and "wr
 None for a missing name. A conditional write has the word that it replaces as `old`, where "*" is any word.
 """
 
+import contextlib
 import errno
 import os
 
@@ -214,6 +215,45 @@ class Values(Caller):
     def add(self):
         with self.call("add") as call:
             call.number = int(self.http("/cache/add", key=self.key, sync=True)["value"])
+
+
+class Committer(Values):
+    """Changes several of the values in one commit, while the others write, move and remove them.
+
+    Each change is recorded as a write of its own. Only "name" has a condition, so a refusal tells about that value.
+    """
+
+    per_machine = 1
+    pause_s = 0.5
+
+    def prepare(self):
+        """Values does that, and the final reads."""
+
+    finish = prepare
+
+    def step(self):
+        self.use("name")
+        change, body = self.one_of(write=1, swap=2, remove=1), {"if": [], "write": [], "remove": []}
+        fields = {}
+        if change != "write":
+            read = self.read_http()
+            fields.update(old=read.value, version=read.version or "0")
+            body["if"].append(dict(key=self.key, version=fields["version"]))
+        self.timing.meet_others()
+        with contextlib.ExitStack() as stack:
+            if change == "remove" and read.value:
+                fields.update(value=None)
+                body["remove"].append(dict(key=self.key))
+            else:
+                body["write"].append(dict(key=self.key, value=self.text))
+            calls = [stack.enter_context(self.write("commit", **fields))]
+            for key in self.random.sample(["moved", "directory/value"], self.random.randint(1, 2)):
+                self.use(key)
+                body["write"].append(dict(key=self.key, value=self.text))
+                calls.append(stack.enter_context(self.write("commit")))
+            refused = not self.http("/cache/commit", ["stale"] * bool(body["if"]), **body)
+            for call in calls:
+                call.refused = refused
 
 
 def rename(old, new, flags):

@@ -1,7 +1,7 @@
 """The model of docs/reference/contract.md: rules that every history must obey."""
 
-from model import (batches, bulk, causes, cluster, cron, ephemeral, failures, hangs, jobs, leases, locks, once, past,
-                   programs, services, status, values, watcher)
+from model import (bank, batches, bulk, causes, cluster, cron, ephemeral, failures, hangs, jobs, leases, locks, once,
+                   past, programs, services, status, values, watcher)
 
-__all__ = ["batches", "bulk", "causes", "cluster", "cron", "ephemeral", "failures", "hangs", "jobs", "leases", "locks",
-           "once", "past", "programs", "services", "status", "values", "watcher"]
+__all__ = ["bank", "batches", "bulk", "causes", "cluster", "cron", "ephemeral", "failures", "hangs", "jobs", "leases",
+           "locks", "once", "past", "programs", "services", "status", "values", "watcher"]

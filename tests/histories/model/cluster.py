@@ -10,7 +10,7 @@ from model.rules import Finding, rule
 
 AFTERMATH_S = 1.5  # a call may learn so late of a fault
 MAIN_CALLS = ["read", "write", "lock", "push", "take", "producer", "worker", "once", "instance", "mirror",
-              "keyed_push", "delivery", "paced_ack", "fates", "service", "bystander"]
+              "keyed_push", "delivery", "paced_ack", "fates", "service", "bystander", "transfer", "balance", "audit"]
 
 
 @rule("C1")
