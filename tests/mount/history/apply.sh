@@ -165,6 +165,34 @@ concurrent_deploys_do_not_mix() {
 	done
 }
 
+n_values() { jq .values "$(mnt 1)/status/cache"; }
+
+values_are() { [ "$(n_values)" = "$1" ]; } # COUNT
+
+has_staged() { [ "$(n_values)" -gt "$1" ]; } # COUNT: of the other values
+
+# Each apply needs several requests, so values are staged nearly all the time. Checks V40, V41.
+a_crash_leaves_the_old_tree_or_the_new_one_and_nothing_staged() {
+	local tree machine count
+	in_new_dir
+	for tree in old new; do
+		mkdir -p $tree/$tree && echo $tree | tee $tree/{a,z,$tree/only}
+		head -c 6000000 /dev/urandom | split -b 2000000 - $tree/large
+	done
+	ctl apply old crash
+	count=$(n_values)
+	for machine in 2 c1; do
+		while ctl_on $machine apply --delete new crash && ctl_on $machine apply --delete old crash; do :; done &
+		wait_until 20 has_staged "$count"
+		kill -KILL "$(<"$cluster/node$machine/coordd.pid")"
+		below $! | xargs kill -KILL || true # some may have ended. The others would finish the step after the start
+		mc start $machine
+		wait_until 20 values_are "$count"
+		are_equal old "$(value 3 crash)" || are_equal new "$(value 3 crash)"
+		are_equal "$(value 3 crash)" "$(value $machine crash)"
+	done
+}
+
 a_value_that_is_rewritten_all_the_time_holds_nothing_up() {
 	in_new_dir
 	mkdir conf && seq 200 | split -l 1 -a 3 -d - conf/
@@ -320,4 +348,5 @@ run_cases \
 	a_restore_goes_back_and_can_be_taken_back \
 	the_undo_of_the_guide_works_in_a_full_history_and_spares_what_is_erased \
 	the_owner_of_a_directory_restores_it_without_owners \
+	a_crash_leaves_the_old_tree_or_the_new_one_and_nothing_staged \
 	both_work_with_redis
