@@ -97,8 +97,10 @@ the_recipes_work_in_a_shell() {
 	run 2 tour
 	run 2 history-keep
 	good=$(next_moment 2)
-	at 1 coordctl put app/limit 5
-	run_with_moment 2 history-undo "$good" | grep -E '^replaced +app/limit$'
+	expect_equal "created app/debug replaced app/limit" "$(run 1 deploy | xargs)" "the changes of the deploy"
+	expect_equal "300 on" "$(at 3 cat /mnt/coord/cache/app/{limit,debug} | xargs)" "the settings after the deploy"
+	expect_equal "removed app/debug replaced app/limit" "$(run_with_moment 2 history-undo "$good" | grep -v '^To take this back: ' | xargs)" \
+		"the changes of the undo"
 	expect_equal 200 "$(at 3 cat /mnt/coord/cache/app/limit)" "the setting after its undo"
 	run 2 counter
 	run 1 checks
