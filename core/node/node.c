@@ -26,7 +26,7 @@
 #include "core/reports/news.h"
 #include "core/reports/reach.h"
 #include "core/reports/past.h"
-#include "core/reports/problems.h"
+#include "core/reports/problems/problems.h"
 #include "core/reports/progress.h"
 #include "core/reports/tolerance/fresh_proof.h"
 #include "core/reports/tolerance/proof.h"

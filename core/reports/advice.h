@@ -4,7 +4,7 @@
 #ifndef COORDFS_REPORTS_ADVICE_H
 #define COORDFS_REPORTS_ADVICE_H
 
-#include "core/reports/problems.h"
+#include "core/reports/problems/problems.h"
 
 /* If a command ends with NAME, the name of what has the problem takes the place of its
  * last word. The caller frees the text. */

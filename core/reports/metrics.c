@@ -23,7 +23,7 @@
 #include "core/reports/keys.h"
 #include "core/reports/news.h"
 #include "core/reports/past.h"
-#include "core/reports/problems.h"
+#include "core/reports/problems/problems.h"
 #include "core/reports/reach.h"
 #include "core/reports/tolerance/readiness.h"
 #include "core/reports/took.h"

@@ -15,7 +15,7 @@
 #include "core/reports/metrics.h"
 #include "core/reports/news.h"
 #include "core/reports/past.h"
-#include "core/reports/problems.h"
+#include "core/reports/problems/problems.h"
 #include "core/reports/progress.h"
 #include "core/reports/reach.h"
 #include "core/reports/tolerance/readiness.h"

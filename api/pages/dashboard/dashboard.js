@@ -1,7 +1,7 @@
 // dashboard.js - the cluster as this node sees it, live.
 //
 // Reports are asked for while somebody looks at the page; events come as a stream. What needs attention is decided by
-// the node, in core/reports/.
+// the node, in core/reports/problems/.
 import {clearAnswers} from './act.js';
 import {ask, isRefusal} from './ask.js';
 import {hasTwoVoters, showNodes} from './cluster.js';

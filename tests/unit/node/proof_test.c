@@ -3,7 +3,7 @@
  */
 #include "tests/unit/node/node_fixture.h"
 
-#include "core/reports/problems.h"
+#include "core/reports/problems/problems.h"
 #include "core/reports/tolerance/fresh_proof.h"
 #include "core/reports/tolerance/proof.h"
 #include "core/reports/tolerance/readiness.h"

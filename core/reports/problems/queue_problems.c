@@ -2,7 +2,7 @@
  * queue_problems.c - the rules that find problems of queues, and the questions to their owners.
  */
 #include "core/queues/queues.h"
-#include "core/reports/problem_rules.h"
+#include "core/reports/problems/problem_rules.h"
 #include "core/state/access.h"
 #include "core/state/backlog/damage.h"
 

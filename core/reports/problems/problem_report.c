@@ -7,7 +7,7 @@
 #include "core/reports/advice.h"
 #include "core/reports/keys.h"
 #include "core/reports/news.h"
-#include "core/reports/problems.h"
+#include "core/reports/problems/problems.h"
 
 #define ENTRIES_MAX 100u /* the report also has the number of the others */
 #define MACHINES_NAMED 5u

@@ -4,7 +4,7 @@
 #ifndef COORDFS_PROBLEM_RULES_H
 #define COORDFS_PROBLEM_RULES_H
 
-#include "core/reports/problems.h"
+#include "core/reports/problems/problems.h"
 #include "core/reports/span.h"
 
 /* Queues, awaited locks and periodic jobs that are examined: there may be a million. */

@@ -1,7 +1,7 @@
 /*
  * problems.c - the rules that find problems in what a node knows.
  */
-#include "core/reports/problems.h"
+#include "core/reports/problems/problems.h"
 
 #include <stdarg.h>
 
@@ -14,7 +14,7 @@
 #include "core/reports/hangs.h"
 #include "core/reports/keys.h"
 #include "core/reports/news.h"
-#include "core/reports/problem_rules.h"
+#include "core/reports/problems/problem_rules.h"
 #include "core/reports/progress.h"
 #include "core/reports/reach.h"
 #include "core/reports/span.h"
