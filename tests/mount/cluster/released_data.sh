@@ -2,7 +2,8 @@
 # released_data.sh - the data directory and the backup of the last release open, with all that they hold. older_data.sh has the others.
 #
 # Each archive in released/ has a node's directory, as a kill has left it, and a backup. From 0.4.0 on, it also has the
-# client tokens that were made, and from 0.5.0 on leases and cron jobs. To add one for a release:
+# client tokens that were made, from 0.5.0 on leases and cron jobs, and from 0.8.0 on histories and protected queues. To add one
+# for a release:
 #
 #   COORDFS_BUILD=ITS-BUILD tests/mount/cluster/released_data.sh save tests/mount/cluster/released/COMMIT.tar.xz
 
@@ -13,10 +14,11 @@ need_fuse
 port=$(free_port)
 tree=$work/mnt
 JOBS=3000
-LAST_RELEASE=8898229
-BEFORE_0_4="71aaf2d 92b58b1 c66494a f4debc1" # these archives lack what fill_more writes
-BEFORE_0_5="$BEFORE_0_4 9f8e7fd"             # and these what fill_leases and fill_cron write
-DUE=4102444800                              # in the year 2100
+LAST_RELEASE=94c2eff
+BEFORE_0_4="71aaf2d 92b58b1 c66494a f4debc1"     # these archives lack what fill_more writes
+BEFORE_0_5="$BEFORE_0_4 9f8e7fd"                 # and these what fill_leases and fill_cron write
+BEFORE_0_8="$BEFORE_0_5 ad77e8a d4868f2 8898229" # and these what fill_kept writes
+DUE=4102444800                                   # in the year 2100
 (umask 077 && echo the-secret-of-these-archives >"$work/secret")
 
 start() { # DIR OPTION...
@@ -155,6 +157,28 @@ has_cron() { # PREFIX
 	run_cron "$1" "done done"
 }
 
+fill_kept() { # PREFIX
+	mkdir "$tree/cache/$1-kept"
+	ctl history --keep 3650d "$1-kept/"
+	ctl put "$1-kept/setting" former
+	ctl put "$1-kept/setting" present
+	large | ctl put "$1-kept/removed"
+	rm "$tree/cache/$1-kept/removed"
+	ctl queue set --protect yes "$1-protected"
+}
+
+# before_last_change KEY: prints what the value was then.
+before_last_change() { ctl get --at "$(ctl history "$1" | awk 'NR == 2 { print $6 }')" "$1"; }
+
+has_kept() { # PREFIX
+	expect_equal former "$(before_last_change "$1-kept/setting")" "the former value"
+	cmp <(large) <(before_last_change "$1-kept/removed")
+	ctl put "$1-kept/setting" next
+	expect_equal present "$(before_last_change "$1-kept/setting")" "the value before a new change"
+	expect_failure rm "$tree/queues/$1-protected" 2>"$work/error"
+	grep 'Operation not permitted' "$work/error"
+}
+
 has_depth() { [ "$(attribute depth "$tree/queues/jobs")" = "$1" ]; }
 
 an_archive_is_saved() {
@@ -163,6 +187,7 @@ an_archive_is_saved() {
 	fill_more early
 	fill_leases early
 	fill_cron early
+	fill_kept early
 	jobs_from 1 >"$tree/queues/jobs"
 	wait_until 10 compgen -G "$work/node/snap/[0-9]*" >/dev/null
 	stop
@@ -171,6 +196,7 @@ an_archive_is_saved() {
 	fill_more late
 	fill_leases late
 	fill_cron late
+	fill_kept late
 	head -n 1 "$tree/queues/jobs" >/dev/null
 	wait_until 10 has_depth $((JOBS - 1))
 	flock "$tree/locks/committed" true # behind the acknowledgement in the log
@@ -220,6 +246,10 @@ each_release() {
 			"$2" late
 			has_cron early
 			has_cron late
+		fi
+		if ! is_among "$archive" "$BEFORE_0_8"; then
+			has_kept early
+			has_kept late
 		fi
 		stop
 	done

@@ -4,7 +4,7 @@
 #   COORDFS_RESTARTS  restarts under load (default 3, which is the least)
 #   COORDFS_OTHER     build directory of another commit: nodes change from this build to that one, and back
 #   COORDFS_OLDER     build directory of an older release: only tests the upgrade from that one; see upgrade.sh
-#   COORDFS_LEASED    1: that upgrade also has leases, token files and cron jobs
+#   COORDFS_LEASED    1: that upgrade also has leases, token files, cron jobs and a history
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
@@ -428,7 +428,10 @@ servers_and_clients_lose_no_lock_and_no_job() {
 leases_and_cron_jobs_lose_no_lock_job_or_run() {
 	# shellcheck source=tests/mount/cluster/upgrade/leased.sh
 	. "$SOURCE/tests/mount/cluster/upgrade/leased.sh"
+	# shellcheck source=tests/mount/cluster/upgrade/past.sh
+	. "$SOURCE/tests/mount/cluster/upgrade/past.sh"
 	mc up --clients 2
+	begin_history 1 2 3 c1 c2
 	begin_leases_and_cron 1 2 3 c1 c2
 	begin_token_holders 1 2 3
 	under_load upgrade_in_turn 1 2 3 c1 c2
@@ -439,6 +442,8 @@ leases_and_cron_jobs_lose_no_lock_job_or_run() {
 	token_holders_end_well 1 2 3
 	each_command_has_run_once
 	cron_is_upgraded 1 2 3 c1 c2
+	writers_of_versions_end_well 1 2 3 c1 c2
+	history_has_all_versions 1 2 3 c1 c2
 }
 
 nothing_is_lost_with_redis_and_a_named_crontab() {
@@ -450,6 +455,7 @@ nothing_is_lost_with_redis_and_a_named_crontab() {
 	begin_bulk 1 2 3 c1 c2
 	crontab_name=shop leases_and_cron_jobs_lose_no_lock_job_or_run
 	bulk_outlasts_a_restart 1 2 3 c1 c2
+	history_has_all_versions 1 2 3 c1 c2
 }
 
 if [ -n "${COORDFS_LEASED:-}" ] && [ -n "${COORDFS_STORE:-}" ]; then

@@ -11,33 +11,19 @@ set -euo pipefail
 
 cd "$(dirname "$0")/../../.."
 
-RELEASE=8898229b62c46f9f18289a66764034380d45c15a # 0.7.0
-source=$(realpath -m "${COORDFS_BUILD:-build}/release-$RELEASE")
+# shellcheck source=tests/lib/last_release.sh
+. tests/lib/last_release.sh
 
-# Builds without optimisation, to save time. Its folder has no .git, so git must not look for one above it.
-build_release() {
-	rm -rf "$source" && mkdir "$source" &&
-		git archive "$RELEASE" | tar -C "$source" -x &&
-		GIT_CEILING_DIRECTORIES=${source%/*} meson setup "$source/build" "$source" --buildtype=plain -Dtests=false &&
-		GIT_CEILING_DIRECTORIES=${source%/*} nice ninja -C "$source/build" -j 2 coordd coordctl &&
-		touch "$source/is-built"
-}
-
-exec 9<"${source%/*}"
-flock 9 # upgrade_leased.sh may be building it
-if [ -z "${COORDFS_OLDER:-}" ] && [ ! -e "$source/is-built" ]; then
-	if ! git cat-file -e "$RELEASE^{tree}" 2>/dev/null; then
-		echo "skip upgrade: these sources lack the history with the last release; in a shallow clone, run git fetch --unshallow"
-		exit 0
-	fi
-	if ! said=$(build_release 2>&1); then
-		tail -n 40 <<<"$said" | sed 's/^/  /'
-		echo "not ok upgrade: the last release is built"
-		exit 1
-	fi
+if older=$(last_release "${COORDFS_BUILD:-build}"); then
+	export COORDFS_OLDER=$older
+elif [ $? = 2 ]; then
+	echo "skip upgrade: these sources lack the history with the last release; in a shallow clone, run git fetch --unshallow"
+	exit 0
+else
+	echo "not ok upgrade: the last release is built"
+	exit 1
 fi
-exec 9<&-
-[ $# != 0 ] || set -- cluster/restart_mounted cluster/upgrade/mixed cluster/upgrade/moves cluster/upgrade/compare cluster/upgrade/cron cluster/upgrade/store cluster/upgrade/protect cluster/restart_refused api/api_tokens inotify/inotify_kills
+[ $# != 0 ] || set -- cluster/restart_mounted cluster/upgrade/mixed cluster/upgrade/moves cluster/upgrade/compare cluster/upgrade/cron cluster/upgrade/store cluster/restart_refused api/api_tokens inotify/inotify_kills
 for test; do
-	COORDFS_OLDER=${COORDFS_OLDER:-$source/build} "tests/mount/$test.sh" | sed -u -E "s/^(ok|not ok|skip) ${test##*/}/\1 upgrade/"
+	"tests/mount/$test.sh" | sed -u -E "s/^(ok|not ok|skip) ${test##*/}/\1 upgrade/"
 done

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# upgrade_leased.sh - the upgrade under load of upgrade.sh, with leases, token files and cron jobs, loses no lock, job or run.
+# upgrade_leased.sh - the upgrade under load of upgrade.sh, with leases, token files, cron jobs and a history, loses nothing.
 #
 # The second round has Redis, and its crontab has a name.
 

@@ -22,6 +22,7 @@ upgrade() { # NODE
 # make_data NAME: makes data of each kind on node 3, and enough log for a snapshot.
 make_data() {
 	mkdir "$(value 3 "$1")"
+	ctl 3 history --keep 1h "$1/"
 	echo text >"$(value 3 "$1/new")"
 	mv "$(value 3 "$1/new")" "$(value 3 "$1/value")"
 	ln "$(value 3 "$1/value")" "$(value 3 "$1/link")"

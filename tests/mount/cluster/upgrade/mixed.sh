@@ -272,10 +272,30 @@ a_key_holds_at_both_releases_and_after_the_last_upgrade() {
 }
 
 # Checks V35.
-a_history_waits_for_the_last_server() {
+both_releases_keep_one_history() {
+	local at machine
 	mkdir "$(value 1 early)"
-	expect_status 125 ctl new 1 history --keep 1h early/ 2>"$work/error"
-	grep -i 'upgrade' "$work/error"
+	ctl new 1 history --keep 1h early/
+	ctl old 3 put early/x first
+	at=$(date -Ins)
+	expect_equal first "$(cat "$(mnt 1)/history/$at/early/x")" "the past"
+	ctl new 1 put early/x second
+	ctl old 3 put early/x third
+	for machine in 1 3 c1; do
+		expect_equal first "$(cat "$(mnt "$machine")/history/$at/early/x")" "the past on $machine"
+	done
+}
+
+# Checks J39.
+a_protected_queue_stays_on_both_releases() {
+	local machine
+	ctl new 1 queue set --protect yes protected
+	for machine in 1 3 c1; do
+		echo "$machine" >"$(queue "$machine" protected)"
+		expect_failure rm "$(queue "$machine" protected)" 2>"$work/error"
+		grep 'Operation not permitted' "$work/error"
+	done
+	wait_until 10 is_left protected "1 3 c1"
 }
 
 commit_pair() { post 1 /cache/commit '{"write":[{"key":"pair/a","value":"1"},{"key":"pair/b","value":"2"}]}' "$@"; } # CURL_OPTION...
@@ -301,7 +321,7 @@ a_history_has_the_changes_of_an_old_client() {
 	local at
 	runs c1 old
 	mkdir "$(value 1 kept)"
-	wait_until 20 ctl new 1 history --keep 1h kept/
+	ctl new 1 history --keep 1h kept/
 	ctl old c1 put kept/x first
 	at=$(date -Ins)
 	expect_equal first "$(cat "$(mnt 2)/history/$at/kept/x")" "the past"
@@ -357,7 +377,8 @@ run_cases \
 	each_coordctl_runs_commands_through_a_node_of_the_other_release \
 	both_releases_serve_one_lease \
 	tokens_of_each_release_are_valid_at_the_other \
-	a_history_waits_for_the_last_server \
+	both_releases_keep_one_history \
+	a_protected_queue_stays_on_both_releases \
 	a_commit_waits_for_the_last_server \
 	a_key_holds_at_both_releases_and_after_the_last_upgrade \
 	an_old_client_keeps_its_lease_under_a_new_token \
