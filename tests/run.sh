@@ -26,6 +26,7 @@ usage: tests/run.sh [long|all|release|seeds|quick|kubernetes]
        tests/run.sh changed [COMMIT]
        tests/run.sh unit|sim|fuzz|mount|released|kernel|lint|coverage [NAME]
        tests/run.sh histories [--minutes N | --seed N]
+       tests/run.sh soak MINUTES [--every SECONDS] [--seed N]
 
 Installs what is missing, builds, runs the tests and prints a line for each: ok, not ok or skip. Ends with
 the five slowest tests, the skipped and the failed ones, "N passed, N failed", and status 0 if none failed.
@@ -61,6 +62,9 @@ short simulations, and a few mount tests.
 "histories" runs generated calls and faults on a real cluster, and checks them against docs/reference/contract.md.
 It needs root. Without arguments it runs fixed seeds for about eight minutes, as "long" does. --minutes N
 draws new seeds for N minutes, and --seed N repeats one.
+
+"soak" upgrades one cluster from the last release, and keeps it under load for MINUTES, with a fault each minute.
+It fails if anything confirmed is lost, or if memory, descriptors or disk grow. It needs root, and is not in CI.
 
 "coverage" runs the tests of CI, or the mount test NAME, on a build with counters. It prints totals for each
 folder, and lists the lines and branches that were never reached in build-coverage/unreached.txt.
@@ -193,6 +197,26 @@ run_kubernetes() {
 	[ "$skipped" = 0 ] || not_ok "kubernetes: the chart was not tested in full"
 }
 
+# --- soak ---------------------------------------------------------------------------------------
+
+run_soak() { # ARGUMENT...
+	local older
+
+	[ "${#builds[@]}" != 0 ] || return 0
+	# shellcheck source=tests/lib/last_release.sh
+	. tests/lib/last_release.sh
+	if ! older=$(running "building the last release" last_release "${builds[0]}"); then
+		not_ok "soak: the last release cannot be built; in a shallow clone, run git fetch --unshallow"
+		return
+	fi
+	python3 -u tests/soak/main.py --build "${builds[0]}" --older "$older" "$@" </dev/null & # as a job, cleanup() ends it
+	if wait $!; then
+		ok "soak: $*"
+	else
+		not_ok "soak: $*"
+	fi
+}
+
 # --- all ----------------------------------------------------------------------------------------
 
 cleanup() {
@@ -304,7 +328,7 @@ main() {
 		exit 0
 		;;
 	all) parts=(short long) ;;
-	quick | short | long | release | seeds | changed | unit | sim | fuzz | mount | released | histories | kernel | kubernetes | lint | coverage) ;;
+	quick | short | long | release | seeds | changed | unit | sim | fuzz | mount | released | histories | soak | kernel | kubernetes | lint | coverage) ;;
 	*)
 		usage >&2
 		exit 2
@@ -321,6 +345,8 @@ main() {
 		[ "$part" = short ] || [ -z "${building[asan]:-}" ] || build_report asan
 		if [ "$part" = histories ]; then
 			running histories run_histories "${@:2}"
+		elif [ "$part" = soak ]; then
+			run_soak "${@:2}"
 		else
 			run "$part" "$name"
 		fi
