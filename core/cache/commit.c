@@ -421,9 +421,14 @@ void core_commit_run(struct core_commit *c, core_commit_fn *done, void *arg)
 
 uint64_t core_commit_version(const struct core_commit *c, size_t write)
 {
+	uint64_t version;
+
 	ASSERT(write < c->part.n_writes);
-	return c->part.versions[write] != 0 ? c->part.versions[write]
-					    : c->index << VALUE_VERSION_SHIFT;
+	version = c->part.versions[write];
+	if (version >> VALUE_VERSION_SHIFT == 0) {
+		version += c->index << VALUE_VERSION_SHIFT;
+	}
+	return version;
 }
 
 bool core_commit_found(

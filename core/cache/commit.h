@@ -91,7 +91,8 @@ struct core_commit {
 	struct commit_part {
 		size_t n_entries, n_names;
 		uint64_t weight;
-		uint64_t *versions; /* owned: for each write; 0: that of the commit */
+		/* Owned: for each write. One without an index gets that of the commit. */
+		uint64_t *versions;
 		size_t n_writes, cap;
 	} part;
 

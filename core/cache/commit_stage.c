@@ -541,6 +541,9 @@ static void stage_bytes(struct core_commit *c, struct walk *w)
 		at += wire.data.len;
 	} while (at < write->len);
 	w->top->bytes += write->len;
+	if (!is_below) {
+		c->part.versions[c->part.n_writes - 1] = w->top->number;
+	}
 	if (write->offset == 0) {
 		count_name(c, w);
 	}

@@ -5,6 +5,7 @@
  */
 #include <sys/stat.h>
 
+#include "include/coordfs/cache/commit.h"
 #include "core/cache/makers.h"
 #include "core/state/access.h"
 #include "core/state/work.h"
@@ -386,12 +387,24 @@ static void note_author(struct node *n, const struct value *v, struct cache_imag
 	im->attr_author = by;
 }
 
+/* The lowest revision that a change can get now. A key can come to name another value, by a link or
+ * a moved directory, so each value counts from a start of its own. The starts are above the counts
+ * of a commit, and the golden ratio keeps those of values of similar age far apart. */
+static uint64_t first_revision(const struct node *n, const struct value *v)
+{
+	const uint64_t starts = UINT64_C(1) << (VALUE_VERSION_SHIFT - 2);
+	const uint64_t stride = (starts * 618034 / 1000000) | 1;
+
+	return (state_index(n->state) << VALUE_VERSION_SHIFT) + CORE_COMMIT_CHANGES_MAX + 1 +
+	       v->file * stride % starts;
+}
+
 /* `size`: before the change. */
 static void apply_change(struct node *n, const struct value *v, struct cache_image *im,
 	const struct core_cache_change *change, uint64_t size)
 {
 	const uint64_t last = MAX(im->is.revision, value_version(v));
-	const uint64_t revision = MAX(last + 1, state_index(n->state) << VALUE_VERSION_SHIFT);
+	const uint64_t revision = MAX(last + 1, first_revision(n, v));
 	/* A new generation would end the loss. */
 	const bool keeps_loss = change->continues && losses_have(n, v->file);
 

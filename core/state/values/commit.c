@@ -244,6 +244,8 @@ static void put(struct commit *c, const Wire__ValuePut *w)
 	value_touch(s, v);
 	if (!v->directory) {
 		value_renew(s, v, w->attr);
+		v->version += w->number; /* a key may come to name another value of this commit */
+		v->revision = v->generation = v->version;
 	}
 	value_announce(s, (struct value_change){.kind = CORE_CHANGE_RENAMED,
 				  .at = v,

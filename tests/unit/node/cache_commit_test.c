@@ -186,7 +186,8 @@ static void commits_that_name_their_keys_in_another_order_do_not_deadlock(void *
 	for (unsigned i = 0; i < 3; i++) {
 		end(&all[i], ST_OK, CORE_COMMIT_NO_MISS);
 	}
-	assert_int_equal(version_of(w, 1, "0"), version_of(w, 2, "19"));
+	assert_int_equal(version_of(w, 1, "0") >> VALUE_VERSION_SHIFT,
+		version_of(w, 2, "19") >> VALUE_VERSION_SHIFT);
 }
 
 /* Checks V40. */

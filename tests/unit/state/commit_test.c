@@ -133,7 +133,7 @@ static void make_app(struct state_fixture *f)
 }
 
 /* Checks V37, V39. */
-static void all_changes_have_one_moment_and_one_version(void **state)
+static void all_changes_have_one_moment_and_one_index(void **state)
 {
 	struct state_fixture *f = *state;
 	const struct history_ring *entries;
@@ -152,7 +152,8 @@ static void all_changes_have_one_moment_and_one_version(void **state)
 	commit(f, ST_OK);
 	assert_value(f, "app/a", "new");
 	assert_value(f, "app/b/x", "below");
-	assert_int_equal(value_version(value_at(f, "app/a")), f->token << VALUE_VERSION_SHIFT);
+	assert_int_equal(
+		value_version(value_at(f, "app/a")), (f->token << VALUE_VERSION_SHIFT) + 1);
 	assert_int_equal(staged_bytes(f), 0);
 	assert_int_equal(entries->n, 3);
 	assert_int_equal(
@@ -371,7 +372,7 @@ static void a_large_tree_takes_short_steps(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		unit_test_with_state(all_changes_have_one_moment_and_one_version),
+		unit_test_with_state(all_changes_have_one_moment_and_one_index),
 		unit_test_with_state(one_wrong_change_refuses_all),
 		unit_test_with_state(a_check_sees_a_name_that_was_added),
 		unit_test_with_state(a_name_never_moves_back_in_its_listing),
