@@ -118,7 +118,8 @@ static void refuse_miss(const struct api_commit *c, const struct core_commit_res
 		[CORE_COMMIT_IS_DIR] = {409, "is_dir",
 			"the key is a directory: to replace it, also list it under 'remove'"},
 		[CORE_COMMIT_NOT_DIR] = {409, "not_dir",
-			"the key is no directory: to replace it, also list it under 'remove'"},
+			"the key is no directory, and a commit follows no symbolic link: to "
+			"replace it, also list it under 'remove'"},
 		[CORE_COMMIT_NOT_EMPTY] = {409, "not_empty",
 			"the key is a directory that the commit does not empty"},
 		[CORE_COMMIT_TWICE] = {400, "bad_field",

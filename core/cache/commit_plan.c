@@ -107,12 +107,18 @@ static bool owns(const struct planner *p, struct core_cache_attr attr)
 	return p->commit->user.privileged || p->commit->user.uid == attr.uid;
 }
 
-/* Would the mount let the user remove or replace what has the name? */
+/* The mode of a directory does not bind its owner, who could change it for the moment. */
+static bool may_use_dir(const struct planner *p, const struct value *dir, uint32_t right)
+{
+	return owns(p, attr_of_dir(dir)) || may(p, attr_of_dir(dir), right);
+}
+
+/* May the user remove or replace what has the name? */
 static bool may_unlink(const struct planner *p, const struct place *at)
 {
 	const struct core_cache_attr dir = attr_of_dir(at->dir);
 
-	return may(p, dir, 03) &&
+	return may_use_dir(p, at->dir, 03) &&
 	       ((dir.mode & S_ISVTX) == 0 || owns(p, dir) || owns(p, at->is.attr));
 }
 
@@ -157,7 +163,7 @@ static void enter(struct planner *p, const struct value *dir, struct core_name k
 
 	if (!d->is_entered) {
 		d->is_entered = true;
-		refuse_unless(p, may(p, value_attr(dir), 01), CORE_COMMIT_FORBIDDEN, key);
+		refuse_unless(p, may_use_dir(p, dir, 01), CORE_COMMIT_FORBIDDEN, key);
 	}
 }
 
@@ -191,6 +197,16 @@ static struct place follow(struct planner *p, struct core_name key)
 		value_describe(v, NULL, image_find(p->commit->node, v->file), &at.is);
 	}
 	return at;
+}
+
+/* Refuse a key that leads through a symbolic link, as for a write. It would seem not to exist. */
+static bool refuse_link(struct planner *p, const struct place *at, struct core_name key)
+{
+	const bool is_link = !at->is_whole && at->at != NULL && behind(p, at->at)->symlink;
+
+	key.len = (size_t)((const char *)at->name.bytes - (const char *)key.bytes) + at->name.len;
+	refuse_unless(p, !is_link, CORE_COMMIT_NOT_DIR, key);
+	return is_link;
 }
 
 static void add_pin(struct planner *p, uint64_t key, bool change)
@@ -279,7 +295,9 @@ static void plan_condition(struct planner *p, struct commit_condition *c)
 	c->found_version = at.is.directory ? at.is.file : at.is.version;
 	c->found_names = at.is.names;
 	refuse_unless(p, may_know(p, &c->is, &at), CORE_COMMIT_FORBIDDEN, c->is.key);
-	refuse_unless(p, holds(c, &at.is), CORE_COMMIT_STALE, c->is.key);
+	if (!refuse_link(p, &at, c->is.key)) {
+		refuse_unless(p, holds(c, &at.is), CORE_COMMIT_STALE, c->is.key);
+	}
 	if (at.is.directory) {
 		Wire__ValueCheck *w = add_check(p, at.at, at.is.file);
 
@@ -309,7 +327,7 @@ static void plan_removal(struct planner *p, const struct commit_change *c)
 	Wire__ValueRemove *w;
 
 	pin(p, &at, at.is_whole);
-	if (!removes(c, &at)) {
+	if (refuse_link(p, &at, c->key) || !removes(c, &at)) {
 		return;
 	}
 	refuse_unless(p, may_unlink(p, &at), CORE_COMMIT_FORBIDDEN, c->key);
@@ -419,7 +437,7 @@ static void plan_put(struct planner *p, const struct commit_change *c, const str
 		refuse_unless(p, false, is_dir ? CORE_COMMIT_NOT_DIR : CORE_COMMIT_IS_DIR, c->key);
 		return;
 	}
-	refuse_unless(p, old != NULL ? may_unlink(p, at) : may(p, attr_of_dir(at->dir), 03),
+	refuse_unless(p, old != NULL ? may_unlink(p, at) : may_use_dir(p, at->dir, 03),
 		CORE_COMMIT_FORBIDDEN, c->key);
 	refuse_unless(
 		p, old == NULL || old->attr.maker.session == 0, CORE_COMMIT_EPHEMERAL, c->key);

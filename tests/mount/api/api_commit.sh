@@ -32,6 +32,19 @@ a_transfer_needs_the_versions_that_were_read() {
 	answers 409 '.error == "stale"' commit 3 "{\"if\":$(jq -c .versions "$work/done")}"
 }
 
+# Checks V8, V38, V44.
+a_version_does_not_fit_another_value_that_gets_the_key() {
+	local by old
+	for by in commit mount; do
+		done_by 1 '{"write":[{"key":"swap/live/v","value":"a"},{"key":"swap/next/v","value":"b"}]}'
+		[ $by = commit ] || echo x | tee -a "$(value 1 swap)"/{live,next}/v
+		old=$(post_body 1 /cache/read '{"key":"swap/live/v"}' | jq -e .version)
+		(cd "$(value 2 swap)" && mv live was && mv next live && mv was next)
+		answers 409 '.error == "stale"' post 3 /cache/write "{\"key\":\"swap/live/v\",\"value\":\"c\",\"version\":$old}"
+		answers 409 '.error == "stale"' commit 3 "{\"if\":[{\"key\":\"swap/live/v\",\"version\":$old}]}"
+	done
+}
+
 # Checks V38.
 a_commit_may_need_its_lock() {
 	local body='{"if_lock":{"lock_id":"deploy","lease_id":"job-7"},"write":[{"key":"deployed","value":"1"}]}'
@@ -64,12 +77,14 @@ values_are_replaced_as_by_mv_in_one_moment() {
 
 what_does_not_fit_the_tree_changes_nothing() {
 	local count names
-	done_by 1 '{"write":[{"key":"tree/file","value":"1"},{"key":"tree/dir/x","value":"1"}]}'
+	done_by 1 '{"write":[{"key":"tree/file","value":"1"},{"key":"tree/dir/x","value":"1"},{"key":"tree/link","type":"link","value":"dir"}]}'
 	post_body 1 /cache/hold '{"key":"tree/held","client_id":"c","value":"1","ttl":600}'
 	count=$(n_values)
 	refused() { answers "$1" "$2" commit 2 "{\"write\":[{\"key\":\"tree/new\",\"value\":\"1\"}${3:+,$3}]${4:+,$4}}"; }
 	refused 409 '.error == "is_dir" and .key == "tree/dir"' '{"key":"tree/dir","value":"1"}'
 	refused 409 '.error == "not_dir" and .key == "tree/file"' '{"key":"tree/file/x","value":"1"}'
+	refused 409 '.error == "not_dir" and .key == "tree/link"' '' '"remove":[{"key":"tree/link/x"}]'
+	refused 409 '.error == "not_dir" and .key == "tree/link"' '' '"if":[{"key":"tree/link/x","version":"1"}]'
 	refused 409 '.error == "ephemeral"' '{"key":"tree/held","value":"1"}'
 	refused 409 '.error == "not_empty"' '' '"remove":[{"key":"tree/dir"}]'
 	refused 400 '.error == "bad_field"' '{"key":"tree/new","value":"2"}'
@@ -202,6 +217,7 @@ COORDFS_STORE=redis cluster_up 3
 mc up --clients 1 >"$work/up.log"
 run_cases \
 	a_transfer_needs_the_versions_that_were_read \
+	a_version_does_not_fit_another_value_that_gets_the_key \
 	a_commit_may_need_its_lock \
 	values_are_replaced_as_by_mv_in_one_moment \
 	what_does_not_fit_the_tree_changes_nothing \
