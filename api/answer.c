@@ -106,7 +106,7 @@ void api_refuse_status(struct http_request *r, enum status st)
 		[ST_CANCELLED] = {503, "this node is stopping: ask another one"},
 		[ST_NO_SPACE] = {507,
 			"a limit of the store or of your token is reached, or a disk is full: "
-			"'coordctl status' says which"},
+			"see 'coordctl status', and the quota in 'coordctl token list'"},
 		[ST_TOO_BIG] = {413, "the message or value is too large: split it"},
 		[ST_DENIED] = {400, "this name cannot be used for this request: check the key or "
 				    "the queue's name"},

@@ -225,6 +225,19 @@ bool commit_is_of_operator(const struct api *a, const struct http_request *r)
 			 : api_is_privileged(api_user(a, r));
 }
 
+static bool forbid_attr(const struct reader *r, struct core_name key)
+{
+	struct json j = api_begin();
+
+	json_string(&j, "error", "forbidden");
+	json_string(&j, "message",
+		"'uid', 'gid' and the set-id bits of a value take root at the socket, or an admin "
+		"token without limits");
+	json_text(&j, "key", key.bytes, key.len);
+	api_answer_with(r->request, MHD_HTTP_FORBIDDEN, &j);
+	return false;
+}
+
 /* A link has no mode. */
 static bool read_attr(const struct reader *r, const struct fields *f, struct core_commit_write *w)
 {
@@ -245,9 +258,7 @@ static bool read_attr(const struct reader *r, const struct fields *f, struct cor
 		.gid = (uint32_t)fields_value(f, "gid")};
 	if (((w->set & (CORE_CACHE_SET_UID | CORE_CACHE_SET_GID)) != 0 || w->attr.mode > plain) &&
 		!commit_is_of_operator(r->api, r->request)) {
-		return api_forbid(r->request, "'uid', 'gid' and the set-id bits of a value take "
-					      "root at the socket, or an "
-					      "admin token without limits");
+		return forbid_attr(r, w->key);
 	}
 	return true;
 }

@@ -607,6 +607,20 @@ static void refuse_missing(struct value_op *v, uint64_t dir, struct core_name na
 	}
 }
 
+static void refuse_link(struct value_op *v, const struct core_cache_info *link)
+{
+	struct json j = api_begin();
+
+	json_string(&j, "error", "symlink");
+	json_string(&j, "message",
+		"the key is a symbolic link: use its target, or read it with 'follow'");
+	if (v->not_access != NULL) {
+		json_string(&j, "access", api_access_of(&link->attr).text);
+	}
+	api_answer_with(v->request, MHD_HTTP_CONFLICT, &j);
+	value_free(v);
+}
+
 static bool counts_as_absent(const struct value_op *v, const struct core_cache_info *info)
 {
 	return (info->hidden && info->file == v->made) ||
@@ -632,9 +646,7 @@ static void at_value(struct value_op *v, uint64_t dir, struct core_name name, en
 	} else if (there && info->directory) {
 		finish(v, ST_IS_DIR);
 	} else if (there && info->symlink) {
-		api_refuse(v->request, MHD_HTTP_CONFLICT, "symlink",
-			"the key is a symbolic link: use its target, or read it with 'follow'");
-		value_free(v);
+		refuse_link(v, info);
 	} else if (there && !writes) {
 		read_value(v, dir, name, info);
 	} else if (there && v->if_absent && !counts_as_absent(v, info)) {

@@ -66,7 +66,7 @@ void apply_compare(struct apply *a)
 
 	plan_fini(&a->plan);
 	tree_fini(&a->present);
-	a->present = present_read(a->client, a->key, &a->wanted, a->rules.deletes);
+	a->present = present_read(a->client, a->key, &a->wanted, a->rules);
 	a->plan = plan_make(&a->wanted, &a->present, a->rules);
 	if (a->plan.obstacle != PLAN_FREE) {
 		remote_fail(a->plan.in_the_way->key, obstacles[a->plan.obstacle]);

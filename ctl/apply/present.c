@@ -4,6 +4,8 @@
  */
 #include "ctl/apply/present.h"
 
+#include <sys/stat.h>
+
 #include "ctl/apply/remote.h"
 #include "ctl/ctl.h"
 #include "ctl/http/pages.h"
@@ -34,8 +36,22 @@ static void add_row(struct tree *t, const char *dir, const cJSON *row)
 	e->version = id_of(row, "version");
 	if (ctl_is(row, "ephemeral") && e->kind == TREE_PLAIN) {
 		e->kind = TREE_EPHEMERAL;
-	} else if (e->type != TREE_DIRECTORY) {
+	} else if (e->type != TREE_DIRECTORY || cJSON_HasObjectItem(row, "access")) {
 		take_access(e, row);
+	} else {
+		e->mode = S_IRWXU; /* a guess, for explain_closed() */
+	}
+}
+
+/* End the process if the mode of the directory keeps even its owner out. */
+static void explain_closed(const struct tree *t, const char *dir)
+{
+	for (const struct tree_entry *e = t->entries; e < t->entries + t->n; e++) {
+		if (strcmp(e->key, dir) == 0 && (~e->mode & (S_IRUSR | S_IXUSR)) != 0) {
+			remote_fail(dir,
+				"the mode of this directory keeps even its owner out, so it cannot "
+				"be compared: run 'chmod u+rx' on it, and then this command again");
+		}
 	}
 }
 
@@ -52,6 +68,9 @@ static cJSON *list(struct client *c, struct tree *t, const char *dir, const char
 	while (pages_next(&p) && !answer_says(&p.page, "not_found")) {
 		const cJSON *row;
 
+		if (answer_says(&p.page, "forbidden")) {
+			explain_closed(t, dir);
+		}
 		remote_need(c, &p.page, dir);
 		if (ctl_is(p.page.json, "reset")) {
 			tree_cut(t, before);
@@ -110,8 +129,9 @@ static bool is_gone(const struct answer *a)
 }
 
 /* Unlike a listing, a read has the changes that are not stored yet. It ends after its first piece
- * if the size shows that the value differs. */
-static void read_value(struct client *c, struct tree_entry *e, size_t wanted_size)
+ * if the size shows that the value differs. A value with another mode is replaced anyway, so that
+ * mode need not allow the read. */
+static void read_value(struct client *c, struct tree_entry *e, const struct tree_entry *wanted)
 {
 	size_t offset = 0;
 
@@ -120,7 +140,7 @@ static void read_value(struct client *c, struct tree_entry *e, size_t wanted_siz
 		struct answer a =
 			remote_read(c, "/cache/read", body_with("not_access", ""), e, offset);
 
-		if (is_gone(&a) ||
+		if (is_gone(&a) || (answer_says(&a, "forbidden") && e->mode != wanted->mode) ||
 			(offset > 0 && a.status == 200 && id_of(a.json, "version") != e->version)) {
 			free(TAKE(e->bytes));
 			return;
@@ -131,15 +151,28 @@ static void read_value(struct client *c, struct tree_entry *e, size_t wanted_siz
 		if (offset == 0) {
 			e->size = (size_t)ctl_number(a.json, "size");
 		}
-		if (e->size != wanted_size) {
+		if (e->size != wanted->size) {
 			return;
 		}
 		offset = remote_keep(e, &a, offset);
 	} while (offset < e->size);
 }
 
+/* The node refuses to read a link, but names its owner, also one that is not stored yet. */
+static void read_link_owner(struct client *c, struct tree_entry *e)
+{
+	CLEANUP(answer_fini)
+	struct answer a = remote_read(c, "/cache/read", body_with("not_access", ""), e, 0);
+
+	if (cJSON_HasObjectItem(a.json, "access")) {
+		take_access(e, a.json);
+	} else if (!is_gone(&a)) {
+		remote_need(c, &a, e->key);
+	}
+}
+
 struct tree present_read(
-	struct client *c, const char *key, const struct tree *wanted, bool is_whole)
+	struct client *c, const char *key, const struct tree *wanted, struct plan_rules rules)
 {
 	struct tree t = {0};
 
@@ -151,11 +184,13 @@ struct tree present_read(
 		if (e->kind != TREE_PLAIN) {
 			continue;
 		}
-		if (e->type == TREE_DIRECTORY && (is_whole || twin != NULL)) {
+		if (e->type == TREE_DIRECTORY && (rules.deletes || twin != NULL)) {
 			read_directory(c, &t, i);
 		} else if (e->type == TREE_VALUE && twin != NULL && twin->type == TREE_VALUE &&
 			   twin->kind == TREE_PLAIN) {
-			read_value(c, e, twin->size);
+			read_value(c, e, twin);
+		} else if (e->type == TREE_LINK && twin != NULL && rules.owners) {
+			read_link_owner(c, e);
 		}
 	}
 	tree_sort(&t);

@@ -4,13 +4,13 @@
 #ifndef COORDFS_CTL_APPLY_PRESENT_H
 #define COORDFS_CTL_APPLY_PRESENT_H
 
-#include "ctl/apply/tree.h"
+#include "ctl/apply/plan.h"
 #include "ctl/http/client.h"
 
-/* The sorted tree at `key`, with the directories above it as TREE_WAY. Only with `is_whole`, it has
- * the content of directories that `wanted` lacks. The tree may be that of no single moment, which
- * the conditions of a commit will show. Ends the process if a part cannot be read. */
+/* The sorted tree at `key`, with the directories above it as TREE_WAY. Only if the rules delete, it
+ * has the content of directories that `wanted` lacks. The tree may be that of no single moment,
+ * which the conditions of a commit will show. Ends the process if a part cannot be read. */
 struct tree present_read(
-	struct client *c, const char *key, const struct tree *wanted, bool is_whole);
+	struct client *c, const char *key, const struct tree *wanted, struct plan_rules rules);
 
 #endif

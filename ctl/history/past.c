@@ -15,7 +15,9 @@ static uint64_t parse_by_now(const char *option, const char *text)
 
 	if (!moment_parse(
 		    text, &(struct time_context){cluster_time_ms(), when_zone_at}, &us, &error)) {
-		ctl_usage("%s: '%s' %s", option, text, error.text);
+		ctl_usage("%s: '%s' %s%s", option, text, error.text,
+			strpbrk(text, "0123456789") == NULL ? ", or count back, as in '1 day ago'"
+							    : "");
 	}
 	return us;
 }

@@ -13,6 +13,7 @@
 #include "ctl/apply/apply.h"
 #include "ctl/history/past.h"
 #include "ctl/history/past_tree.h"
+#include "ctl/history/room.h"
 #include "ctl/table.h"
 
 /* --- the moment before the commit ------------------------------------------------------ */
@@ -103,6 +104,21 @@ static void print_done(const struct apply *a, uint64_t after_us)
 	print_undo(a, before);
 }
 
+/* For --dry-run. */
+static void foretell_undo(const struct apply *a)
+{
+	if (!room_fits(a->client, a->key, &a->plan)) {
+		(void)fputs(
+			"coordctl: warning: this cannot be taken back, because the history has no "
+			"room for what it replaces: raise --max-bytes or --max-entries first\n",
+			stderr);
+	} else if (a->plan.n_changes > CORE_COMMIT_CHANGES_MAX) {
+		(void)fputs(
+			"coordctl: warning: these are too many changes to take back in one step\n",
+			stderr);
+	}
+}
+
 int restore_run(const struct ctl *ctl)
 {
 	const char *moment = past_moment(ctl, "--restore");
@@ -129,7 +145,9 @@ int restore_run(const struct ctl *ctl)
 			shown);
 	}
 	apply_print(&a, NULL);
-	if (a.plan.n_changes == 0 && a.plan.n_spared == 0 && !a.lacks_owners) {
+	if (a.plan.n_changes > 0) {
+		foretell_undo(&a);
+	} else if (a.plan.n_spared == 0 && !a.lacks_owners) {
 		(void)fprintf(stderr, "coordctl: %s is as it was at that moment\n", shown);
 	}
 	return CTL_OK;

@@ -85,3 +85,20 @@ void room_warn(struct client *c, const char *dir)
 		warn(dir, "--max-entries", QUANTITY_COUNT, limits.entries);
 	}
 }
+
+bool room_fits(struct client *c, const char *key, const struct plan *plan)
+{
+	CLEANUP(freep) char *dir = xstrdup(key);
+	struct room needed = {.entries = plan->n_changes}, limits;
+
+	dir[strcspn(dir, "/")] = '\0';
+	limits = limits_of(c, dir);
+	for (size_t i = 0; i < plan->n_changes; i++) {
+		const struct plan_change *change = &plan->changes[i];
+
+		needed.bytes += HISTORY_ENTRY_OVERHEAD + strlen(plan_subject(change)->key) +
+				(change->present != NULL ? change->present->size : 0);
+	}
+	return limits.entries == 0 ||
+	       (needed.bytes <= limits.bytes && needed.entries <= limits.entries);
+}

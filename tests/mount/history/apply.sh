@@ -86,6 +86,11 @@ changes_that_are_not_stored_yet_count() {
 	echo two >"$(value 2 dirty/a)" && chmod 600 "$(value 3 dirty/b)" && echo new >"$(value c1 dirty/c)"
 	prints "replaced dirty/a,attributes dirty/b,removed dirty/c" ctl apply --delete conf dirty
 	are_equal conf "$(value 2 dirty)"
+	ln -s a conf/link
+	ctl apply conf dirty
+	chown -h 4001 "$(value 3 dirty/link)"
+	prints "attributes dirty/link" ctl apply --owners conf dirty
+	are_equal conf "$(value 2 dirty)"
 }
 
 # Checks V41, V42.
@@ -220,6 +225,26 @@ a_watch_runs_once_and_goes_on() {
 	kill $!
 }
 
+a_watch_sees_a_link_switch_between_values_of_one_step() {
+	local colour
+	in_new_dir
+	mkdir -p conf/{blue,green} && touch conf/{blue,green}/v && ln -s blue conf/current
+	ctl apply conf colours
+	for colour in blue green; do
+		echo $colour >conf/$colour/v
+	done
+	ctl apply conf colours
+	coordctl --socket "$cluster/node2/http.sock" watch -c colours/current/v >values &
+	coordctl --socket "$cluster/node3/http.sock" watch -c colours/current/ >names &
+	wait_until 10 lines_are values blue
+	wait_until 10 lines_are names v
+	ln -sfn green conf/current
+	ctl apply conf colours
+	wait_until 10 lines_are values "blue green"
+	wait_until 10 lines_are names "v v"
+	jobs -p | xargs kill
+}
+
 a_team_deploys_and_undoes_with_its_token() {
 	local -a far=(coordctl --url "$(all_urls)" --token-file team.key)
 	local at
@@ -276,6 +301,8 @@ a_restore_goes_back_and_can_be_taken_back() {
 
 	changes_nothing 'does not reach back' ctl history --restore '1 hour ago' past/
 	expect_status 1 ctl history --restore now common
+	expect_status 2 ctl history --restore yesterday past/ 2>"$work/error"
+	grep "'1 day ago'" "$work/error"
 	expect_status 2 ctl history --restore now
 	expect_status 2 ctl history --restore now --forget past/
 	expect_status 2 ctl history --dry-run past/
@@ -318,6 +345,42 @@ the_owner_of_a_directory_restores_it_without_owners() {
 	changes_nothing 'only root' as 4002 coordctl history --restore "$at" own/
 }
 
+users_are_not_stuck_with_the_modes_of_their_own_trees() {
+	local at
+	in_new_dir
+	chmod 755 . && mkdir -p conf/{dir,fixed} && tee conf/{dir,fixed}/v conf/tool <<<1 && chmod 555 conf/fixed
+	as 4001 coordctl apply conf modes
+	echo 2 >conf/fixed/new && rm conf/fixed/v
+	prints "created modes/fixed/new,removed modes/fixed/v" as 4001 coordctl apply --delete conf modes
+	echo 3 >conf/fixed/other
+	changes_nothing 'modes/fixed/other: the mode or the owner' as 4002 coordctl apply conf modes
+
+	as 4001 coordctl history --keep 1h modes/
+	at=$(ctl --json history modes | jq -r '.histories[0].since')
+	chmod 644 "$(value 1 modes/dir)" && chmod 0 "$(value 1 modes/tool)" && sync "$(value 1 modes/tool)"
+	changes_nothing "modes/dir: .*chmod u+rx" as 4001 coordctl history --restore "$at" modes/
+	as 4001 chmod u+rx "$(value 1 modes/dir)"
+	prints "attributes modes/dir/,replaced modes/tool" as 4001 coordctl history --restore "$at" modes/
+
+	chmod 4755 "$(value 1 modes/tool)" && sync "$(value 1 modes/tool)"
+	at=$(last_moment modes)
+	ctl rm modes/tool
+	changes_nothing 'modes/tool: .*set-id' as 4001 coordctl history --restore "$at" modes/
+}
+
+a_dry_run_says_what_cannot_be_taken_back() {
+	local at
+	ctl put small/kept x
+	ctl history --keep 1h --max-bytes 1M small/
+	at=$(ctl --json history small | jq -r '.histories[0].since')
+	ctl put small/new x
+	ctl history --restore "$at" --dry-run small/ 2>"$work/error"
+	expect_failure grep 'taken back' "$work/error"
+	head -c 1100000 /dev/zero | ctl put small/large
+	ctl history --restore "$at" --dry-run small/ 2>&1 | grep 'cannot be taken back'
+	ctl history --restore "$at" small/ 2>&1 | grep 'cannot be taken back'
+}
+
 both_work_with_redis() {
 	local cluster=$work/stored at
 	command -v redis-server || skip "no redis-server"
@@ -344,9 +407,12 @@ run_cases \
 	concurrent_deploys_do_not_mix \
 	a_value_that_is_rewritten_all_the_time_holds_nothing_up \
 	a_watch_runs_once_and_goes_on \
+	a_watch_sees_a_link_switch_between_values_of_one_step \
 	a_team_deploys_and_undoes_with_its_token \
 	a_restore_goes_back_and_can_be_taken_back \
 	the_undo_of_the_guide_works_in_a_full_history_and_spares_what_is_erased \
 	the_owner_of_a_directory_restores_it_without_owners \
 	a_crash_leaves_the_old_tree_or_the_new_one_and_nothing_staged \
+	users_are_not_stuck_with_the_modes_of_their_own_trees \
+	a_dry_run_says_what_cannot_be_taken_back \
 	both_work_with_redis
