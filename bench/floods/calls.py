@@ -96,7 +96,7 @@ def read_large(c: Caller) -> None:
 
 def write_large(c: Caller) -> None:
     with c.opened(c.app / "large") as fd:
-        os.posix_fallocate(fd, 0, os.fstat(fd).st_size)
+        os.posix_fallocate(fd, 0, 1)  # it is refused, and the C library then reads a byte of each block
         os.write(fd, b"y")
         os.fsync(fd)
 
