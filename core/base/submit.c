@@ -24,7 +24,8 @@
 #define PROPOSE_BYTES_MAX (256u << 10)
 /* A round trip and a disk write take far less; an election takes about as long. */
 #define RESEND_MS 500
-/* The queue has room for so many bytes, or for as many as have left it in a second. Arbitrary. */
+/* The queue has room for so many bytes, or for as many as have left it in a quarter of a second.
+ * Both are arbitrary. */
 #define ROOM_BYTES (64u << 10)
 
 struct submit {
@@ -222,7 +223,7 @@ bool submit_has_room(struct node *n)
 	size_t returning = n->o.client || s->queue == NULL ? 0 : s->queue->len;
 
 	advance_second(s, n->now_ms);
-	return s->bytes - returning < MAX(ROOM_BYTES, MAX(s->bytes_left[0], s->bytes_left[1]));
+	return s->bytes - returning < MAX(ROOM_BYTES, MAX(s->bytes_left[0], s->bytes_left[1]) / 4);
 }
 
 struct core_op *submit_applied(struct node *n, uint64_t seq)

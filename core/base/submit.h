@@ -89,7 +89,7 @@ void submit_note_waits(const struct node *n, struct waits *w);
 void submit_flush(struct node *n);
 bool submit_has_unsent(const struct node *n);
 /* May a large command be submitted now? If callers wait for that, a lock command on a slow link
- * waits for about a second and one large command. */
+ * waits for about a quarter of a second and one large command. */
 bool submit_has_room(struct node *n);
 
 #endif

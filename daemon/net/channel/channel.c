@@ -30,8 +30,9 @@
 #define WRITE_STALL_BYTES (2u << 20)
 
 #define STRANGER_FRAME_BYTES 4096u
-#define READ_BYTES (64u << 10) /* in one wake-up, so that other handles get their turn */
-#define FLUSH_WRITES_MAX 16    /* likewise */
+#define READ_BYTES (64u << 10)
+#define READS_MAX 4         /* in one wake-up, so that other handles get their turn */
+#define FLUSH_WRITES_MAX 16 /* likewise */
 
 static void on_poll(uv_poll_t *poll, int status, int events);
 static void on_timer(uv_timer_t *timer);
@@ -246,6 +247,7 @@ static void on_poll(uv_poll_t *poll, int status, int events)
 {
 	struct channel *c = poll->data;
 	uint8_t data[READ_BYTES];
+	unsigned reads = 0;
 	ssize_t n;
 
 	if (c->state == CHANNEL_CONNECTING) {
@@ -267,7 +269,9 @@ static void on_poll(uv_poll_t *poll, int status, int events)
 			channel_end(c, error == ETIMEDOUT ? PEER_TIMED_OUT : PEER_BREAKS_OFF,
 				error == 0 ? "it has closed the connection" : strerror(error));
 		}
-	} while (status < 0 && c->state != CHANNEL_CLOSED);
+	} while (c->state != CHANNEL_CLOSED &&
+		 (status < 0 || (n == READ_BYTES && ++reads < READS_MAX &&
+					(c->polled & UV_READABLE) != 0)));
 }
 
 /* --- stalls ------------------------------------------------------------------------------ */
