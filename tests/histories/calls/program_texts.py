@@ -83,6 +83,8 @@ def producer(random, is_installed):
         return Program(shell, script, code, fails, closes or fails == "exit")  # a runtime closes files at its exit
     # The last byte of the variable keeps the shell from dropping the newline before it.
     write = random.choice(['printf %s "${LIST%.}"'] * 2 + ["cat $D/list", "dd if=$D/list bs=1000"] * (not fails))
+    if shell == "zsh":  # its printf succeeds after a failed write of a long text, also to /dev/full
+        write = write.replace("printf %s", "zmodload zsh/system && syswrite --")
     end = random.choice(SHELL_ENDS[fails])
     if closes:
         form = random.choice(["WRITE >$Q || exit 1; END", "exec 3>>$Q && WRITE >&3 || exit 1; exec 3>&-; END"])
