@@ -52,9 +52,11 @@ a_commit_may_need_its_lock() {
 	post_body 1 /lock/acquire '{"lock_id":"other","lease_id":"job-7","ttl":600}'
 	post_body 1 /lock/acquire '{"lock_id":"deploy","lease_id":"job-6","ttl":600}'
 	answers 409 '.error == "not_held"' commit 2 "$body"
+	answers 200 '.granted == false' post 1 /lock/acquire '{"lock_id":"deploy","lease_id":"job-7","timeout":0.1,"keep_place":true}'
+	answers 409 '.error == "not_held"' commit 2 "$body"
 	absent "$(value 3 deployed)"
 	post_body 1 /lease/end '{"lease_id":"job-6"}'
-	post_body 1 /lock/acquire '{"lock_id":"deploy","lease_id":"job-7"}'
+	post_body 1 /lock/acquire '{"lock_id":"deploy","lease_id":"job-7","timeout":60}'
 	answers 200 .versions commit c1 "$body"
 	post_body 1 /lease/end '{"lease_id":"job-7"}'
 }

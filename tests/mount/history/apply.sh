@@ -33,6 +33,12 @@ changes_nothing() { # MESSAGE COMMAND...
 	grep 'nothing has changed' "$work/error"
 }
 
+# with_unreadable FILE COMMAND...: the command can open FILE, but a read fails, as on a bad disk. The address 0 of a process is not mapped.
+with_unreadable() {
+	# shellcheck disable=SC2016 # the inner shell expands it
+	PATH=$work/bin:$PATH unshare --mount sh -c 'mount --bind "/proc/$$/mem" "$0" && exec "$@"' "$@"
+}
+
 last_moment() { ctl history "$1" | awk 'NR == 2 { print $1 }'; } # KEY
 
 moments() { ctl --json history "$1" | jq '[.changes[].time] | unique | length'; } # KEY
@@ -104,6 +110,7 @@ a_wrong_source_or_target_changes_nothing() {
 	changes_nothing 'conf/a: Not a directory' ctl apply conf/a safe
 	install -m 600 /dev/null conf/secret
 	changes_nothing 'conf/secret: Permission denied' as 4001 coordctl apply conf safe
+	changes_nothing 'conf/secret: Input/output error' with_unreadable conf/secret coordctl apply conf safe
 	rm conf/secret && mkfifo conf/pipe
 	changes_nothing 'conf/pipe: this is no regular file' ctl apply conf safe
 	rm conf/pipe && : >conf/$'\xe9'

@@ -117,6 +117,40 @@ static void so_does_a_removal(void **state)
 	assert_answer(&answer, ST_LOST);
 }
 
+/* The node gets the removal only within a snapshot, and its ack reaches the log after that. */
+static void so_does_a_removal_that_a_snapshot_hides(void **state)
+{
+	struct world *w = world_new_small_log();
+	struct one job, answer, removal = {0};
+	uint64_t id;
+
+	(void)settled_leader(w);
+	elect(w, 1);
+	push(w, 1, "job");
+	here = 2;
+	pop(w, here, &job);
+	a_while(w);
+	assert_has(w, here, &job, "job", 1);
+	id = first_message(w, 1, serial(w, 1)).public_id;
+	keep(w, 1, here, WIRE__FRAME__BODY_RAFT);
+	keep(w, here, 1, WIRE__FRAME__BODY_PROPOSE);
+	(void)confirm(w, &job, &answer);
+	flush(w, here);
+	(void)core_queue_move(core_at(w, 1),
+		&(struct core_move){.queue = serial(w, 1), .ids = &id, .n = 1}, on_done, &removal);
+	flush(w, 1);
+	miss_entries(w);
+	assert_answer(&removal, ST_OK);
+	assert_none(&answer);
+	(void)release(w, 1, here);
+	pass(w, 500);
+	assert_int_equal(depth(w, here), 0);
+	(void)release(w, here, 1);
+	pass(w, 1000);
+	assert_answer(&answer, ST_LOST);
+	world_free(w);
+}
+
 static void a_lost_write_fails_the_job(void **state)
 {
 	struct world *w = *state;
@@ -166,6 +200,7 @@ int main(void)
 		queue_test(a_job_that_has_timed_out_is_not_confirmed),
 		queue_test(a_failure_that_reaches_the_log_first_wins),
 		queue_test(so_does_a_removal),
+		cmocka_unit_test(so_does_a_removal_that_a_snapshot_hides),
 		queue_test(a_lost_write_fails_the_job),
 		queue_test(a_node_that_is_cut_off_confirms_nothing),
 		queue_test(the_ack_goes_on_if_nobody_waits),

@@ -329,6 +329,18 @@ static void lose_some(void)
 	}
 }
 
+/* The report has no gap, also while the next check is under way. */
+static void run_and_see_a_problem(unsigned ms)
+{
+	for (unsigned t = 0; t < ms; t += 10) {
+		run(10);
+		for (uint64_t id = 1; id <= 3; id++) {
+			assert_non_null(
+				core_problem_detail(core_at(s.w, id), PROBLEM_STORE_MISSING));
+		}
+	}
+}
+
 /* Checks C27. */
 static void any_loss_is_counted_in_time_and_until_it_is_mended(void **state)
 {
@@ -355,7 +367,9 @@ static void any_loss_is_counted_in_time_and_until_it_is_mended(void **state)
 		missing += assert_all_report_the_truth();
 		work();
 		run(RECHECK_MS);
-		(void)assert_all_report_the_truth();
+		if (assert_all_report_the_truth() > 0) {
+			run_and_see_a_problem(RECHECK_MS);
+		}
 		for (struct part *p = s.parts; p < s.parts + s.n_parts; p++) {
 			p->held = p->len;
 		}
