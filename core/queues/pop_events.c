@@ -16,6 +16,14 @@ void pops_queue_removed(struct node *n, uint64_t queue)
 	}
 }
 
+/* The state of a client has no messages, so its successor must be told what has become of one. */
+static void tell_successor(struct node *n, const struct core_pop *p)
+{
+	if (n->o.client && p->state == POP_HELD) {
+		pop_save(n, p);
+	}
+}
+
 void pops_failed(struct node *n, const struct queue_event *e)
 {
 	struct core_pop *p;
@@ -26,6 +34,7 @@ void pops_failed(struct node *n, const struct queue_event *e)
 			p->failed_at = state_index(n->state);
 			p->message.deliveries = e->attempt;
 			p->removed = e->dead;
+			tell_successor(n, p);
 		}
 	}
 }
@@ -33,7 +42,10 @@ void pops_failed(struct node *n, const struct queue_event *e)
 void pops_removed(struct node *n, const struct queue_event *e)
 {
 	for (struct core_pop *p = n->queues->pops_by_number; p != NULL; p = p->hh.next) {
-		p->removed = p->removed || (p->queue == e->queue->serial && p->id == e->id);
+		if (p->queue == e->queue->serial && p->id == e->id) {
+			p->removed = true;
+			tell_successor(n, p);
+		}
 	}
 }
 
@@ -81,6 +93,7 @@ void pops_restored(struct node *n)
 		if (n->o.client && core_pop_time_left(core_of_node(n), p, &left_ms) &&
 			left_ms == 0) {
 			p->message.deliveries = p->attempt;
+			tell_successor(n, p);
 		}
 	}
 }
