@@ -65,17 +65,22 @@ static const struct queue_setting *setting_of(enum queue_xattr x)
 							 : NULL;
 }
 
-/* The description that has a message in hand; NULL: none. */
+/* The description that has a message in hand; NULL: none. If several of NAME@ack share the inode,
+ * as behind a bind mount of that file, the kernel does not say which one is meant. */
 static struct queue_handle *reader_of(const struct queue_inode *q)
 {
-	struct queue_handle *h;
+	struct queue_handle *h, *found = NULL;
 
 	DL_FOREACH (q->handles, h) {
-		if (queue_pop_has_begun(h) || (queue_needs_ack(h) && h->lost)) {
-			return h;
+		if (!queue_pop_has_begun(h) && !(queue_needs_ack(h) && h->lost)) {
+			continue;
 		}
+		if (found != NULL) {
+			return queue_needs_ack(h) ? NULL : found;
+		}
+		found = h;
 	}
-	return NULL;
+	return found;
 }
 
 /* An attribute that this node knows without asking the owner. */

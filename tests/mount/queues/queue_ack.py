@@ -324,6 +324,31 @@ def a_job_is_acknowledged_after_a_restart():
 a_job_is_acknowledged_after_a_kill = a_job_is_acknowledged_after_a_restart
 
 
+def a_job_that_has_gone_back_stays_so_after_a_kill():
+    push("late")
+    late, removed, other = worker(), worker(), worker(node=2)
+    assert read(late) == "late\n"
+    set_up(timeout=1, max_deliveries=0)
+    assert read(other) == "late\n"
+    set_up(timeout=0)
+    push("removed")
+    assert read(removed) == "removed\n"
+    os.setxattr(queue(1), "user.coordfs.remove", os.getxattr(removed, "user.coordfs.id"))
+    pause()
+    assert error_of(os.fsync, late) == error_of(os.fsync, removed) == "EIO"
+
+
+def a_nack_never_gives_back_the_job_of_another_descriptor():
+    push("a", "b")
+    first = worker()
+    second = os.open(f"/proc/self/fd/{first}", os.O_RDONLY)  # like a bind mount, this shares the inode
+    assert read(first) == "a\n" and read(second) == "b\n"
+    assert error_of(nack, second) == "ENODATA"
+    os.fsync(first)
+    nack(second)
+    assert jobs() == ["b"]
+
+
 def a_job_that_went_with_the_session_is_not_taken_for_the_next():
     push("a", "b")
     synced, refused = worker(), worker()

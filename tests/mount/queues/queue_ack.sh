@@ -73,6 +73,14 @@ a_worker_goes_on_after_a_failed_job_and_a_kill() {
 	across kill_and_start
 }
 
+# Checks J44.
+a_job_that_has_gone_back_stays_so_after_a_kill() {
+	outlast_kills 1
+	across kill_and_start
+}
+
+a_nack_never_gives_back_the_job_of_another_descriptor() { try; }
+
 a_job_that_went_with_the_session_is_not_taken_for_the_next() { across lose_the_session_and_restart; }
 
 # Checks J44.
@@ -104,6 +112,8 @@ run_cases \
 	a_job_is_acknowledged_after_a_restart \
 	a_job_is_acknowledged_after_a_kill \
 	a_worker_goes_on_after_a_failed_job_and_a_kill \
+	a_job_that_has_gone_back_stays_so_after_a_kill \
+	a_nack_never_gives_back_the_job_of_another_descriptor \
 	a_job_that_went_with_the_session_is_not_taken_for_the_next \
 	the_end_and_the_writes_of_a_job_outlast_its_machine \
 	fsync_fails_without_a_majority
