@@ -146,9 +146,8 @@ static void refuse_miss(const struct api_commit *c, const struct core_commit_res
 static void refuse_unknown(struct http_request *r)
 {
 	api_refuse(r, MHD_HTTP_CONFLICT, "no_commit",
-		"this node has no such commit of yours that waits for a part, and nothing has "
-		"changed: "
-		"begin again, and send all parts to one node");
+		"this node has no such commit of yours that waits for a part: unless you have sent "
+		"its last part before, begin again, and send all parts to one node");
 }
 
 static void refuse_status(const struct api_commit *c, enum status st)

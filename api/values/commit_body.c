@@ -394,7 +394,8 @@ bool commit_body_read(struct api *a, struct http_request *request, struct commit
 	ret_body->id = fields_value(&f, "commit");
 	ret_body->more = fields_value(&f, "more");
 	ret_body->aborts = fields_value(&f, "abort");
-	if ((ret_body->aborts || fields_has(&f, "commit")) &&
+	/* A null would commit the last part alone. */
+	if ((ret_body->aborts || cJSON_GetObjectItemCaseSensitive(f.tree, "commit") != NULL) &&
 		(ret_body->id == 0 || fields_get(&f, "commit")->kind != FIELD_TEXT)) {
 		return bad_field(
 			&r, "commit", "'commit' is not valid: give the string of the last answer");

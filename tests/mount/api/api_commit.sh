@@ -93,6 +93,7 @@ what_does_not_fit_the_tree_changes_nothing() {
 	refused 400 '.error == "bad_field"' '{"key":"tree/d/x","value":"2"},{"key":"tree/d/x","value":"2"}'
 	refused 400 '.field == "key"' '{"key":"tree/../x","value":"2"}'
 	refused 400 '.field == "version"' '{"key":"tree/x","value":"2","version":"1"}'
+	refused 400 '.field == "commit"' '' '"commit":null'
 	refused 400 '.field == "else"' '' '"else":[]'
 	refused 400 '.error == "bad_json"' '{"key":"tree/x","value":{"a":"}"}}'
 	refused 400 '.error == "bad_json"' '' '"if":[{"key":"a","version":"0"}'
