@@ -4,6 +4,7 @@
 #include "ctl/apply/apply.h"
 
 #include <poll.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "include/coordfs/cache/commit.h"
@@ -20,6 +21,7 @@
 /* These are arbitrary. */
 #define TRIES_MS 30000u
 #define PAUSE_MS 10
+#define PART_TRIES 16u
 #define POLITE_TRIES                                                                               \
 	3u /* then a program that rewrites a value all the time cannot hold up the rest */
 
@@ -54,6 +56,35 @@ void apply_fini(struct apply *a)
 
 /* --- comparing ------------------------------------------------------------------------- */
 
+/* The mode of the directory with this key, or else of the nearest one above it. 0: there is none.
+ */
+static uint32_t nearest_mode(const struct tree *t, const char *key)
+{
+	CLEANUP(freep) char *path = xstrdup(key);
+
+	for (char *end = strchr(path, '\0'); end != NULL; end = strrchr(path, '/')) {
+		const struct tree_entry *e;
+
+		*end = '\0';
+		e = tree_find(t, path);
+		if (e != NULL && e->type == TREE_DIRECTORY) {
+			return e->mode;
+		}
+	}
+	return 0;
+}
+
+/* As with cp(1) and chmod(1), a directory keeps the set-group-ID bit that it has or would inherit.
+ */
+static void keep_setgid(struct tree *wanted, const struct tree *present)
+{
+	for (struct tree_entry *e = wanted->entries; e < wanted->entries + wanted->n; e++) {
+		if (e->type == TREE_DIRECTORY) {
+			e->mode |= nearest_mode(present, e->key) & S_ISGID;
+		}
+	}
+}
+
 void apply_compare(struct apply *a)
 {
 	static const char *const obstacles[] = {
@@ -67,6 +98,9 @@ void apply_compare(struct apply *a)
 	plan_fini(&a->plan);
 	tree_fini(&a->present);
 	a->present = present_read(a->client, a->key, &a->wanted, a->rules);
+	if (a->keeps_setgid) {
+		keep_setgid(&a->wanted, &a->present);
+	}
 	a->plan = plan_make(&a->wanted, &a->present, a->rules);
 	if (a->plan.obstacle != PLAN_FREE) {
 		remote_fail(a->plan.in_the_way->key, obstacles[a->plan.obstacle]);
@@ -82,6 +116,24 @@ void apply_compare(struct apply *a)
 
 /* --- committing ------------------------------------------------------------------------ */
 
+/* Takes `body`. A balancer may send it to another node than that of the parts before, which then
+ * refuses it. */
+static struct answer send_part(struct client *c, cJSON *body, uint64_t node)
+{
+	struct answer answer = {0};
+	unsigned tries = 0;
+
+	do {
+		cJSON *copy = cJSON_Duplicate(body, true);
+
+		NEED_MEMORY(copy != NULL);
+		answer_fini(&answer);
+		answer = CALL(c, "/cache/commit", copy);
+	} while (answer_says(&answer, "no_commit") && answer.node != node && ++tries < PART_TRIES);
+	cJSON_Delete(body);
+	return answer;
+}
+
 /* Returns the answer to the last part, or to the first one that has failed. */
 static struct answer send_parts(struct apply *a)
 {
@@ -91,6 +143,7 @@ static struct answer send_parts(struct apply *a)
 
 	do {
 		cJSON *body = parts_next(&parts);
+		const uint64_t node = answer.node;
 
 		is_last = !ctl_is(body, "more");
 		if (answer.json != NULL) {
@@ -98,7 +151,7 @@ static struct answer send_parts(struct apply *a)
 					    ctl_text(answer.json, "commit")) != NULL);
 		}
 		answer_fini(&answer);
-		answer = CALL(a->client, "/cache/commit", body);
+		answer = send_part(a->client, body, node);
 	} while (!is_last && answer.status == 200 && answer.json != NULL);
 	if (is_last && answer.result == CALL_UNKNOWN) {
 		ctl_progress("all changes are made, or none: run the command again");
@@ -137,23 +190,24 @@ static void await_next_try(struct apply *a, const struct answer *refusal)
 	}
 }
 
-/* Would the entry get another owner than the plan wants, if the commit sets none? */
-static bool needs_owner(const struct plan_change *c)
+/* Would the entry get another owner than the plan wants, if the commit sets none? At a URL, the
+ * node does not know the local user. */
+static bool needs_owner(const struct plan_change *c, bool is_at_url)
 {
 	const bool inherits = c->present != NULL && c->present->type == c->wanted->type &&
 			      c->wanted->type != TREE_LINK;
 
-	return inherits || c->wanted->uid != geteuid();
+	return inherits || is_at_url || c->wanted->uid != geteuid() || c->wanted->gid != getegid();
 }
 
 /* Go on without owners. false: the plan sets none, so they are not the cause of a refusal. */
-static bool give_up_owners(struct apply *a)
+static bool give_up_owners(struct apply *a, const struct answer *refusal)
 {
 	for (const struct plan_change *c = a->plan.changes; c < a->plan.changes + a->plan.n_changes;
 		c++) {
 		if (c->sets_owner) {
 			a->rules.owners = false;
-			a->lacks_owners = a->lacks_owners || needs_owner(c);
+			a->lacks_owners = a->lacks_owners || needs_owner(c, refusal->node != 0);
 		}
 	}
 	return !a->rules.owners;
@@ -172,7 +226,7 @@ bool apply_commit(struct apply *a)
 		return false;
 	}
 	if (answer_says(&answer, "forbidden") && a->rules.owners && a->owners_are_optional &&
-		give_up_owners(a)) {
+		give_up_owners(a, &answer)) {
 		return false;
 	}
 	remote_need(a->client, &answer, key_of(a, &answer));
@@ -245,8 +299,8 @@ void apply_print(const struct apply *a, const char *before)
 	}
 	if (a->lacks_owners) {
 		(void)fputs(
-			"coordctl: warning: owners are not restored, because that takes root or "
-			"an admin token without limits\n",
+			"coordctl: warning: owners are not restored, nor are groups, because that "
+			"takes root or an admin token without limits\n",
 			stderr);
 	}
 }
@@ -259,7 +313,7 @@ int ctl_apply(const struct ctl *ctl)
 	CLEANUP(client_freep) struct client *c = client_new(ctl->socket);
 	CLEANUP(apply_fini)
 	struct apply a = {ctl, c, key, local_read(ctl->operands[0], key),
-		{.deletes = ctl->deletes, .owners = ctl->owners}};
+		{.deletes = ctl->deletes, .owners = ctl->owners}, .keeps_setgid = !ctl->owners};
 
 	do {
 		apply_compare(&a);

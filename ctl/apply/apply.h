@@ -20,6 +20,7 @@ struct apply {
 	const char *key;
 	struct tree wanted; /* owned */
 	struct plan_rules rules;
+	bool keeps_setgid;
 	bool owners_are_optional; /* a user who may not set them gets a warning */
 
 	struct tree present; /* owned, like the plan */

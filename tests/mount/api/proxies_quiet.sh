@@ -35,7 +35,10 @@ a_large_value_passes_the_proxies_of_the_manual() {
 	local proxy
 	start_proxies
 	head -c 1400000 /dev/urandom >"$work/value"
+	mkdir "$work/conf" && head -c 3300000 /dev/urandom >"$work/conf/model" # three parts of a commit
 	for proxy in nginx-manual haproxy-manual; do
+		through "$proxy" apply "$work/conf" "conf-$proxy"
+		cmp "$work/conf/model" "$(value 1 "conf-$proxy/model")"
 		through "$proxy" put "$proxy" <"$work/value"
 		through "$proxy" get "$proxy" | cmp - "$work/value"
 	done

@@ -345,6 +345,11 @@ the_owner_of_a_directory_restores_it_without_owners() {
 	ctl rm own/mine
 	as 4001 coordctl history --restore "$at" own/ 2>"$work/error"
 	expect_failure grep 'coordctl: warning' "$work/error"
+	chgrp 4002 "$(value 1 own/mine)" && sync "$(value 1 own/mine)"
+	at=$(last_moment own)
+	ctl rm own/mine
+	as 4001 coordctl history --restore "$at" own/ 2>"$work/error"
+	grep 'nor are groups' "$work/error"
 	ctl rm own/roots
 	as 4001 coordctl history --restore "$at" own/ 2>"$work/error"
 	grep 'owners are not restored' "$work/error"
@@ -373,6 +378,17 @@ users_are_not_stuck_with_the_modes_of_their_own_trees() {
 	at=$(last_moment modes)
 	ctl rm modes/tool
 	changes_nothing 'modes/tool: .*set-id' as 4001 coordctl history --restore "$at" modes/
+}
+
+directories_keep_and_inherit_the_bit_for_their_group() {
+	in_new_dir
+	chmod 755 . && mkdir -p conf/old conf/new/deep && echo 1 | tee conf/old/a conf/new/deep/a
+	install -d -o 4001 -g 4002 -m 2755 "$(value 1 group)" "$(value 1 group/old)"
+	as 4001 coordctl apply conf group
+	as 4001 coordctl apply conf group/missing/top
+	expect_equal 4002 "$(find "$(value 2 group)" -printf '%G\n' | sort -u)" "the groups"
+	expect_equal 2755 "$(find "$(value 2 group)" -type d -printf '%m\n' | sort -u)" "the modes"
+	prints "" as 4001 coordctl apply conf group
 }
 
 a_dry_run_says_what_cannot_be_taken_back() {
@@ -421,5 +437,6 @@ run_cases \
 	the_owner_of_a_directory_restores_it_without_owners \
 	a_crash_leaves_the_old_tree_or_the_new_one_and_nothing_staged \
 	users_are_not_stuck_with_the_modes_of_their_own_trees \
+	directories_keep_and_inherit_the_bit_for_their_group \
 	a_dry_run_says_what_cannot_be_taken_back \
 	both_work_with_redis
