@@ -163,6 +163,20 @@ loses_no_job_in_stops() {
 	expect_equal "$(seq 300)" "$(sort -n "$work/done")" "the jobs that were done or are left"
 }
 
+# As after root has set the queue up.
+needs_no_right_to_write() {
+	local -a command=(setpriv --reuid 65534 --regid 65534 --clear-groups "${command[@]}")
+
+	rm "$(queue 2 files)"
+	(umask 022 && push size1)
+	chmod a+x "$work" "$cluster"
+	start
+	wait_until 30 has_done 1
+	gives_a_failed_job_back
+	kill -TERM "$program"
+	exits_with_0
+}
+
 pool_works() { # LANGUAGE
 	local -a pipes
 
@@ -183,6 +197,7 @@ pool_works() { # LANGUAGE
 	ends_with_its_queue
 	loses_no_job_in_stops
 	[ "$1" = java ] || expect_equal 0 "$(report failed)" "failures that the stops have caused"
+	[ "$(id -u)" != 0 ] || needs_no_right_to_write
 }
 
 # Checks J43.
