@@ -13,6 +13,7 @@
 #define ASKED_MAX 100u   /* queues; each costs a frame to its owner */
 /* Without a timeout, a job counts as hung after so many times --worry-after. Arbitrary. */
 #define HUNG_WORRIES UINT64_C(10)
+#define RATE_TURNS 4u /* arbitrary */
 #define NOTES 4u /* of a long run, in each --worry-after; arbitrary */
 
 /* Has the first message waited for long? Nobody is meant to read dead letters, or delayed
@@ -68,11 +69,19 @@ static bool has_jobs_to_do(const struct queue *q)
 	return queue_undone(q) > 0 && !q->attr.paused && !queue_is_dead_letters(q) && q->of == NULL;
 }
 
+/* A slow rate explains the wait only until it has allowed a few deliveries. */
+static bool is_excused_by_rate(const struct node *n, const struct queue *q)
+{
+	return queue_waits_for_rate(n, q) &&
+	       waited_ms(n, q) <
+		       n->o.worry_ms + RATE_TURNS * DAY_MS / MAX(rate_per_day(q->attr.rate), 1);
+}
+
 /* Have jobs waited for long, and none was done? A job that has come back from a delay looks new. */
 static bool may_be_stalled(const struct node *n, const struct queue *q)
 {
 	return has_jobs_to_do(q) && waited_ms(n, q) >= n->o.worry_ms &&
-	       (failing_has_setbacks(&q->failing) || is_old(n, q)) && !queue_waits_for_rate(n, q);
+	       (failing_has_setbacks(&q->failing) || is_old(n, q)) && !is_excused_by_rate(n, q);
 }
 
 /* Have failures gone on for long, without a success? Each of the runs may be long. */

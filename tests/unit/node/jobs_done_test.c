@@ -254,6 +254,26 @@ static void workers_that_finish_nothing_are_a_problem_in_time(void **state)
 	}
 }
 
+/* Checks J46. */
+static void a_slow_rate_only_delays_that_problem(void **state)
+{
+	const uint64_t interval_ms = 10000;
+
+	for (unsigned ending = 0; ending < END_ACK; ending++) {
+		struct day d;
+
+		begin(&d, 1);
+		set_rate(&d, 60000 / interval_ms);
+		d.endings = 1u << ending;
+		d.rest_max_ms = STEP_MS;
+		d.says_it_is_there = true;
+		push_jobs(&d, 1);
+		live(&d, WORRY_MS + 4 * interval_ms + 2 * ASKED_MS);
+		live_with_alarm(&d, WORRY_MS, true);
+		world_free(d.w);
+	}
+}
+
 /* Checks J47. */
 static void runs_that_are_always_interrupted_are_a_problem_in_the_end(void **state)
 {
@@ -367,6 +387,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(workers_that_finish_nothing_are_a_problem_in_time),
+		cmocka_unit_test(a_slow_rate_only_delays_that_problem),
 		cmocka_unit_test(runs_that_are_always_interrupted_are_a_problem_in_the_end),
 		cmocka_unit_test(the_status_leads_to_the_reason_of_a_return),
 		cmocka_unit_test(ordinary_days_are_no_problem),
