@@ -157,6 +157,8 @@ static void file_open(struct fs *fs, fuse_req_t req, struct inode *inode, struct
 	if ((view != QUEUE_FILE && access != O_RDONLY) ||
 		!token_allows(fs, queue_inode_of(inode), fi->flags)) {
 		(void)fuse_reply_err(req, EACCES); /* nothing was opened */
+	} else if ((view == QUEUE_ACK || view == QUEUE_ACK_DRAIN) && fs->o.read_only) {
+		(void)fuse_reply_err(req, EROFS); /* a worker would take all jobs for one */
 	} else if (view != QUEUE_TAKEN && peeks(fs, view, walks(fi->flags), access)) {
 		catch_up(fs, &call, answer_open);
 	} else {

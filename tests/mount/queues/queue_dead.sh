@@ -149,6 +149,8 @@ a_mount_that_only_reads_takes_nothing() {
 	expect_equal "1 2 3" "$(timeout $((10 * SLOW)) cat "$(queue 2 looked-at)" | xargs)" "messages, again"
 	expect_failure sh -c 'echo 4 >"$1"' sh "$(queue 1 looked-at)" 2>"$work/out"
 	grep -qi 'Read-only' "$work/out"
+	expect_failure cat "$(queue 1 looked-at@ack)" 2>"$work/out"
+	grep -qi 'Read-only' "$work/out"
 	chmod a+x "$work" "$cluster"
 	somebody curl -s --unix-socket "$cluster/node1/http.sock" http://node/queue/push -d '{"queue_name":"new","message":"x"}' |
 		jq -e '.error == "read_only"'
