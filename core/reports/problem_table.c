@@ -94,7 +94,8 @@ static const struct problem_row rows[PROBLEMS_] = {
 			 "cluster's time"},
 	[PROBLEM_DISK_HANGS] = {"disk_hangs", "disk", "node", PROBLEM_CRITICAL, SEEN_BY_MACHINE,
 		"CoordfsDiskHangs", "0s", "the disk with the data hangs: writes do not end",
-		"look for errors of that disk in `dmesg`, and for a frozen file system. Repair "
+		"look for errors of that disk in `dmesg`, and for a frozen file system. If that "
+		"takes long, stop coordd there: others wait for its queues and values. Repair "
 		"the disk or replace the node, and stop no other server meanwhile",
 		.cause = "a server has waited for 5 seconds for a write of its log, although its "
 			 "disk has room",

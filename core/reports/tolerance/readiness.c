@@ -98,7 +98,7 @@ static const char *why_voters_are_unready(const struct voter_facts *f)
 	const unsigned all = (1u << f->n_voters) - 1;
 
 	if (f->caught_up != all) {
-		return "a voter is not live: see 'coordctl members'";
+		return "a voter is not live, or not up to date: see 'coordctl status'";
 	}
 	for (unsigned i = 0; i < f->n_voters; i++) {
 		if (f->reaches[i] != all) {

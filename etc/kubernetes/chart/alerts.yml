@@ -123,7 +123,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: the disk with the data hangs: writes do not end"
-          description: "Next step: look for errors of that disk in `dmesg`, and for a frozen file system. Repair the disk or replace the node, and stop no other server meanwhile."
+          description: "Next step: look for errors of that disk in `dmesg`, and for a frozen file system. If that takes long, stop coordd there: others wait for its queues and values. Repair the disk or replace the node, and stop no other server meanwhile."
       - alert: CoordfsDiskLow
         expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="disk_full"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
           or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="disk_full"}, "node", "$1", "exported_node", "(.+)"))
