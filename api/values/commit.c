@@ -106,7 +106,8 @@ static void refuse_miss(const struct api_commit *c, const struct core_commit_res
 			"a condition does not hold: read the values again"},
 		[CORE_COMMIT_MOVED] = {409, "stale",
 			"a directory of the key was made, moved or removed meanwhile: begin again"},
-		[CORE_COMMIT_NOT_HELD] = {409, "not_held", "the lease does not hold the lock"},
+		[CORE_COMMIT_NOT_HELD] = {409, "not_held",
+			"the lease does not hold the lock, or with another token"},
 		[CORE_COMMIT_FORBIDDEN] = {403, "forbidden",
 			"the mode or the owner of the value, or of a directory of its key, does "
 			"not let "
@@ -306,7 +307,7 @@ static void take_part(struct api_commit *c)
 		}
 	}
 	if (c->lease != 0) {
-		core_commit_require_lock(c->commit, c->lease, c->body.lock);
+		core_commit_require_lock(c->commit, c->lease, c->body.lock, c->body.token);
 	}
 	if (c->body.more) {
 		core_commit_stage(c->commit, on_staged, c);

@@ -37,6 +37,7 @@ static const struct field_rule if_rules[] = {
 static const struct field_rule lock_rules[] = {
 	{"lock_id", TEXT(1, CORE_NAME_MAX), "the file in locks/", .required = true},
 	{"lease_id", TEXT(1, CORE_NAME_MAX), "the lease that must hold it", .required = true},
+	{"token", NUMBER(RANGE_TOKEN), "the fencing token of that grant"},
 	{0}};
 static const struct field_rule write_rules[] = {
 	KEY,
@@ -98,8 +99,8 @@ static bool read_flat(const struct reader *r, struct span text, const struct fie
 	ret_fields->rules = rules;
 	wrong = rules_unknown(ret_fields);
 	if (wrong != NULL) {
-		return refuse(
-			r, "unknown_field", wrong, "there is no such field: see /openapi.json");
+		return refuse(r, "unknown_field", wrong,
+			FORMAT(200, "there is no field '%.100s': see /openapi.json", wrong));
 	}
 	wrong = rules_check(rules, ret_fields, 0);
 	return wrong == NULL || bad_field(r, ret_fields->wrong_field, wrong);
@@ -339,6 +340,7 @@ static bool read_lock(const struct reader *r, struct span s)
 		return false;
 	}
 	api_lease_ref(r->api, r->request, &f, &r->body->lease);
+	r->body->token = fields_value(&f, "token");
 	return true;
 }
 

@@ -30,7 +30,8 @@ struct commit_body {
 	size_t n_entries, entries_cap;
 	struct core_name lock; /* empty: there is no "if_lock" */
 	struct core_lease_ref lease;
-	cJSON *trees; /* owned; an array of all objects, which have the keys and the bytes */
+	uint64_t token; /* 0: any */
+	cJSON *trees;   /* owned; an array of all objects, which have the keys and the bytes */
 };
 
 /* May the caller give values to others? */

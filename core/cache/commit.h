@@ -83,7 +83,7 @@ struct core_commit {
 	uint64_t n_below;   /* names below these */
 	uint64_t weight;    /* the names in the keys of changes and conditions */
 	uint64_t key_bytes; /* of these keys */
-	uint64_t lease;
+	uint64_t lease, token;
 	struct core_name lock;      /* owned */
 	struct staged_dir *dirs;    /* uthash; owned */
 	struct commit_load *loads;  /* utlist; owned: until main memory has them */

@@ -476,6 +476,7 @@ static void pack(struct planner *p)
 
 	p->wire.stage = c->stage;
 	p->wire.lease = c->lease;
+	p->wire.token = c->token;
 	p->wire.lock = wire_name(c->lock.bytes, c->lock.len);
 	author_put(c->node, &c->author, command, &author);
 	p->plan.command = commit_pack(c, command);

@@ -657,9 +657,11 @@ void core_commit_require(struct core_commit *c, const struct core_commit_conditi
 	(void)is_sound(c); /* notes the failure */
 }
 
-void core_commit_require_lock(struct core_commit *c, uint64_t lease, struct core_name lock)
+void core_commit_require_lock(
+	struct core_commit *c, uint64_t lease, struct core_name lock, uint64_t token)
 {
 	ASSERT(c->lease == 0);
 	c->lease = lease;
+	c->token = token;
 	c->lock = (struct core_name){xmemdup(lock.bytes, lock.len), lock.len};
 }

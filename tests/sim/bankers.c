@@ -256,7 +256,7 @@ static void run(struct banker *b)
 
 	b->lacks_lock = rng_permille(r, 30);
 	if (b->lacks_lock) {
-		core_commit_require_lock(b->commit, UINT64_MAX, name_of("bank"));
+		core_commit_require_lock(b->commit, UINT64_MAX, name_of("bank"), 0);
 	}
 	core_commit_run(b->commit, committed, b);
 	if (rng_permille(r, 100)) {

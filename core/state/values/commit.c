@@ -78,7 +78,8 @@ static bool holds_lock(const struct state *s, const Wire__ValueCommit *cmd)
 					    ? cluster_lease_claim(s, l, name_of(cmd->lock), 0)
 					    : NULL;
 
-	return claim != NULL && claim->token != 0;
+	return claim != NULL && claim->token != 0 &&
+	       (cmd->token == 0 || cmd->token == claim->token);
 }
 
 static bool check_holds(struct state *s, const Wire__ValueCheck *w)

@@ -109,8 +109,10 @@ void core_commit_write(struct core_commit *commit, const struct core_commit_writ
 /* A directory must be empty after the other removals. A key that does not exist is ignored. */
 void core_commit_remove(struct core_commit *commit, struct core_name key);
 void core_commit_require(struct core_commit *commit, const struct core_commit_condition *condition);
-/* The lease of the cluster with this serial must hold the lock. */
-void core_commit_require_lock(struct core_commit *commit, uint64_t lease, struct core_name lock);
+/* The lease of the cluster with this serial must hold the lock, with this fencing token unless it
+ * is 0. */
+void core_commit_require_lock(
+	struct core_commit *commit, uint64_t lease, struct core_name lock, uint64_t token);
 
 /* --- waits: one at a time -----------------------------------------------------------------------
  */

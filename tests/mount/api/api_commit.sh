@@ -47,7 +47,7 @@ a_version_does_not_fit_another_value_that_gets_the_key() {
 
 # Checks V38.
 a_commit_may_need_its_lock() {
-	local body='{"if_lock":{"lock_id":"deploy","lease_id":"job-7"},"write":[{"key":"deployed","value":"1"}]}'
+	local former token body='{"if_lock":{"lock_id":"deploy","lease_id":"job-7"},"write":[{"key":"deployed","value":"1"}]}'
 	answers 409 '.error == "not_held"' commit 1 "$body"
 	post_body 1 /lock/acquire '{"lock_id":"other","lease_id":"job-7","ttl":600}'
 	post_body 1 /lock/acquire '{"lock_id":"deploy","lease_id":"job-6","ttl":600}'
@@ -58,6 +58,11 @@ a_commit_may_need_its_lock() {
 	post_body 1 /lease/end '{"lease_id":"job-6"}'
 	post_body 1 /lock/acquire '{"lock_id":"deploy","lease_id":"job-7","timeout":60}'
 	answers 200 .versions commit c1 "$body"
+	former=$(post_body 1 /lock/acquire '{"lock_id":"deploy","lease_id":"job-7"}' | jq .token)
+	post_body 1 /lock/release '{"lock_id":"deploy","lease_id":"job-7"}'
+	token=$(post_body 1 /lock/acquire '{"lock_id":"deploy","lease_id":"job-7","timeout":60}' | jq .token)
+	answers 409 '.error == "not_held"' commit 2 "$(jq ".if_lock.token = $former" <<<"$body")"
+	answers 200 .versions commit c1 "$(jq ".if_lock.token = $token" <<<"$body")"
 	post_body 1 /lease/end '{"lease_id":"job-7"}'
 }
 
