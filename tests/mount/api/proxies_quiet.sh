@@ -46,6 +46,19 @@ a_large_value_passes_the_proxies_of_the_manual() {
 	through nginx-manual members
 }
 
+a_caller_that_hangs_up_leaves_the_wait_queue() {
+	local proxy
+	start_proxies
+	for proxy in nginx-manual haproxy-manual; do
+		hold "holder-$proxy" 1 "left-$proxy"
+		curl -s --cacert "$proxy_dir/proxy.pem" -H "Authorization: Bearer $TOKEN" "${proxy_url[$proxy]%/}/lock/acquire" \
+			-d "{\"lock_id\":\"left-$proxy\",\"lease_id\":\"$proxy\",\"ttl\":600,\"timeout\":600}" &
+		wait_until 10 waiters_are 2 "left-$proxy" 1
+		kill $!
+		wait_until 5 waiters_are 2 "left-$proxy" 0
+	done
+}
+
 # The client needs no new connection for its second request, which follows when standard input ends.
 asks_twice() {
 	exec python3 -c 'if True:
@@ -136,4 +149,5 @@ cluster_up 3 --http-token "$work/http-token" --ttl $((5 * SLOW))s
 run_cases \
 	only_the_api_takes_tls_1_2 \
 	a_large_value_passes_the_proxies_of_the_manual \
+	a_caller_that_hangs_up_leaves_the_wait_queue \
 	waits_streams_and_idle_connections_outlast_the_timeouts
