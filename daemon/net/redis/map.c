@@ -13,6 +13,8 @@
 #define ASK_AGAIN_MS 200
 /* After this time without an answer, ask another server: this one may be the one that failed. */
 #define ANSWER_MS 1000
+/* No redirection tells an idle node of a new master. Arbitrary. */
+#define REFRESH_MS 5000
 #define LINKS_MAX 1024 /* arbitrary; far above the largest cluster */
 
 static struct redis_link *link_to(struct redis *r, const char *addr)
@@ -235,6 +237,9 @@ void redis_map_tick(struct redis *r)
 			l->changed = false;
 			r->map.changed = true;
 		}
+	}
+	if (uv_now(r->loop) >= r->map.asked_ms + REFRESH_MS) {
+		redis_map_doubt(r);
 	}
 	if ((r->map.stale || !r->map.known) && uv_now(r->loop) >= r->map.asked_ms + pause_ms) {
 		ask_somebody(r);

@@ -667,6 +667,19 @@ static void a_server_that_has_left_the_map_is_forgotten(void **state)
 	AWAIT(f, f->n_put[2] == 1 && former->n_clients == 0);
 }
 
+static void an_idle_node_finds_a_new_master(void **state)
+{
+	struct fixture *f = *state;
+	struct server *seed = &f->servers[0], *added = &f->servers[1];
+
+	says(seed, "CLUSTER", all_slots(f, seed));
+	use(f, 1);
+	put(f, 1);
+	AWAIT(f, f->n_put[1] == 1);
+	says(seed, "CLUSTER", all_slots(f, added));
+	AWAIT(f, added->n_clients == 1);
+}
+
 static void a_plain_server_does_not_end_the_use_of_a_cluster(void **state)
 {
 	struct fixture *f = *state;
@@ -907,6 +920,7 @@ int main(void)
 			many_who_wait_for_one_server_are_one_line_in_the_log, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 			a_server_that_has_left_the_map_is_forgotten, setup, teardown),
+		cmocka_unit_test_setup_teardown(an_idle_node_finds_a_new_master, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 			a_plain_server_does_not_end_the_use_of_a_cluster, setup, teardown),
 		cmocka_unit_test_setup_teardown(
