@@ -127,7 +127,7 @@ void api_refuse_status(struct http_request *r, enum status st)
 		[ST_DAMAGED] = {503, "these messages are damaged on disk: see coordctl status"},
 		[ST_BYTES_LOST] = {410,
 			"Redis has lost the bytes, or this node has another --store: "
-			"restore Redis, or replace or remove the value or message"},
+			"copy its keys from a backup, or replace or remove the value or message"},
 		[ST_TOO_OLD] = {409,
 			"a machine of the cluster runs an older release: upgrade all nodes first"},
 		[ST_DEADLOCK] = {409,

@@ -18,8 +18,9 @@
 #include "include/coordfs/problem.h"
 
 /* While something is missing, the node rests so long, and so many times as long as the last check
- * has taken. Both arbitrary. */
+ * has taken. That may have waited through an outage, so there is a limit. All arbitrary. */
 #define REST_MS 3000u
+#define REST_MAX_MS 60000u
 #define REST_FACTOR 4u
 /* The check after a change of the master is repeated, because commands that refer to the last puts
  * of the former master may still be under way. The default of --timeo. */
@@ -67,7 +68,7 @@ static void end(struct node *n, struct check *c)
 	c->has_counts = has_found_any(c);
 	if (c->has_counts) {
 		report(n, "");
-		c->due_ms = n->now_ms + MAX(REST_MS, REST_FACTOR * took_ms);
+		c->due_ms = n->now_ms + MIN(MAX(REST_MS, REST_FACTOR * took_ms), REST_MAX_MS);
 	} else if (!c->is_wanted) { /* otherwise, the result may be outdated */
 		core_problem_clear(core_of_node(n), PROBLEM_STORE_MISSING);
 	}

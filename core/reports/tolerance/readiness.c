@@ -109,8 +109,9 @@ static const char *why_voters_are_unready(const struct voter_facts *f)
 	if (f->n_voters == 1 || tolerance_of(f) > 0) {
 		return NULL;
 	}
-	return f->n_voters == 2 ? "a cluster of two voters can spare neither: add a third"
-				: "a voter cannot write to its disk: see 'coordctl status'";
+	return f->n_voters == 2
+		       ? "a cluster of two voters can spare neither: add a third"
+		       : "a voter cannot write to its disk, or hangs: see 'coordctl status'";
 }
 
 static const char *why_member_is_unready(const struct node *n)

@@ -425,12 +425,29 @@ static void a_lost_job_that_moves_is_found(void **state)
 	}
 }
 
+static void an_outage_of_the_store_does_not_put_off_the_next_check(void **state)
+{
+	start(0);
+	push("a", 1, 0);
+	run(PROMPT_MS);
+	s.parts[0].held = 0;
+	fail_over();
+	pass_coarsely(s.w, 100000); /* without an answer */
+	run(PROMPT_MS);
+	assert_int_equal(assert_all_report_the_truth(), 1);
+	s.parts[0].held = s.parts[0].len;
+	run(60000 + PROMPT_MS);
+	assert_int_equal(assert_all_report_the_truth(), 0);
+	world_free(s.w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(any_loss_is_counted_in_time_and_until_it_is_mended),
 		cmocka_unit_test(a_node_that_lags_misses_no_job_that_was_removed),
 		cmocka_unit_test(a_lost_job_that_moves_is_found),
+		cmocka_unit_test(an_outage_of_the_store_does_not_put_off_the_next_check),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
