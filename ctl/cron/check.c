@@ -52,7 +52,8 @@ bool cron_load(struct crontab *ret_tab, const char *path)
 		return true;
 	}
 	(void)snprintf(ret_tab->error, sizeof ret_tab->error,
-		"it names a user in each line, as a crontab of the system does: remove the users");
+		"it names a user in each line, as a crontab of the system does: remove the users. "
+		"If such a name is a program, write its full path");
 	return false;
 }
 
@@ -86,7 +87,9 @@ static void warn_of_command(const struct crontab *tab, const struct cron_job *jo
 	}
 	if (begins_with_user(tab, job)) {
 		(void)fprintf(stderr,
-			"coordctl: warning: line %u names a user before its command: remove that\n",
+			"coordctl: warning: line %u names a user before its command: remove that, "
+			"or "
+			"write the full path of the program\n",
 			job->line);
 	}
 }

@@ -78,7 +78,9 @@ bool cron_may_use_name(
 		return false;
 	}
 	(void)snprintf(ret_why, CRON_DETAIL_BYTES,
-		"cache/%s belongs to another user, or is open to all: choose another CRONTAB_NAME",
+		"cache/%s belongs to another user, or is open to all: choose another CRONTAB_NAME. "
+		"If "
+		"the crontab has moved to this user, give it the directory with 'chown -R'",
 		ctl_text(dir, "key"));
 	return a.status == 200 && owns(v, c, ctl_text(dir, "key"), cron_short_name(name));
 }

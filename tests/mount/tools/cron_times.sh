@@ -48,7 +48,7 @@ likely_mistakes_are_named() {
 	expect_equal 5 "$(wc -l <"$work/said")" "warnings"
 	printf '%s\n' '@daily root true' '@daily nobody true' >"$work/system"
 	expect_status 2 coordctl cron --check "$work/system" 2>"$work/said"
-	grep "names a user in each line" "$work/said"
+	grep "names a user in each line.*full path" "$work/said"
 }
 
 variables_without_their_effect_are_named() {

@@ -165,6 +165,7 @@ a_crontab_belongs_to_one_user() {
 	cp "$BUILD/coordctl" .
 	write crontab CRONTAB_NAME=ann '# name: own' "$NEVER id -u"
 	setpriv --reuid 4711 --regid 4711 --clear-groups ./coordctl --socket "$cluster/node1/http.sock" cron --machine ann crontab &
+	services[1]=$!
 	wait_until 10 job_is ann/own .command
 	serve 2
 	appears 3 cron_schedule 'crontab on n2: another user controls its name'
@@ -176,6 +177,13 @@ a_crontab_belongs_to_one_user() {
 	expect_equal null "$(as_user 4712 --json cron log ann/own | jq .output)" "the output for others"
 	expect_status 125 as_user 4712 cron pause ann/own
 	expect_status 125 as_user 4712 put once-per-cron.ann/next@output x
+
+	grep "chown -R" said2
+	stop 1
+	chown -R root "$cluster/mnt1/cache/once-per-cron.ann"
+	goes 3 cron_schedule
+	start ann/own
+	wait_until 20 eval '[ "$(ctl --json cron log ann/own | jq -r .output | sort | xargs)" = "0 4711" ]'
 }
 
 the_rules_of_the_manual_cover_one_crontab() {
