@@ -87,6 +87,9 @@ static const char *cause_of_miss(const struct cron_state *s)
 	if (!cron_is_active(s)) {
 		return "its line has gone";
 	}
+	if (cron_now() < s->missed + s->grace_s) {
+		return "the cluster got its line only after that time, or has been restored since";
+	}
 	if (s->awaited_token != 0 || (s->last.result == CRON_RUNNING && s->last.time < s->missed)) {
 		return "an earlier run has not ended";
 	}

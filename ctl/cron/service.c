@@ -256,10 +256,10 @@ static void use_crontab(struct scheduler *s, const struct crontab *tab)
 	crontab_fini(&v->tab);
 	v->tab = *tab;
 	s->zones = stamp_zones(tab);
-	v->written = v->edition == 0 ? s->read.file.st_ctime : time(NULL);
 	v->version = cron_version_of(tab);
-	if (v->shared->unsent_ms == 0) {
+	if (v->shared->unsent_ms == 0) { /* otherwise an earlier edit may still wait */
 		v->shared->unsent_ms = ctl_now_ms();
+		v->written = v->edition == 0 ? s->read.file.st_ctime : time(NULL);
 	}
 	v->refusal[0] = '\0';
 	name_copy(v, tab);

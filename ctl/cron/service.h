@@ -42,7 +42,7 @@ struct cron_service {
 	char copy[CRONTAB_NAME_MAX + CRON_HOST_MAX +
 		  16]; /* the prefix, and MACHINE-HASH of the path */
 	struct crontab tab;
-	int64_t written;                     /* when it was deployed, as far as is known */
+	int64_t written;                     /* see cron_copy.written */
 	uint32_t version;                    /* see cron_version_of() */
 	char refusal[CRONTAB_ERROR_MAX + 1]; /* why the file's last edit does not count; or "" */
 	unsigned edition;                    /* counts the readings of the crontab */

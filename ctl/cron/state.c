@@ -235,6 +235,8 @@ void cron_pause(struct cron_state *s, bool paused, int64_t now)
 	}
 	if (resumes && has_come(s, now)) {
 		count_from(s, now);
+	} else if (resumes) {
+		s->from = MAX(s->from, now); /* a late edit has no times in the pause either */
 	}
 }
 
@@ -245,6 +247,15 @@ static void miss_since(struct cron_state *s, int64_t first, int64_t now)
 	s->missed = first;
 	s->health = CRON_WAS_MISSED;
 	widen(&s->skipped, (struct cron_gap){first, now + 1});
+}
+
+void cron_miss_earlier(struct cron_state *s, int64_t after)
+{
+	const int64_t first = next_after(s, after);
+
+	if (!s->paused && first != 0 && first <= s->from) {
+		miss_since(s, first, s->from);
+	}
 }
 
 void cron_retire(struct cron_state *s, int64_t now)

@@ -137,6 +137,8 @@ void cron_pause(struct cron_state *s, bool paused, int64_t now);
 
 /* No crontab has the line any more. A run that the job still owes is missed. */
 void cron_retire(struct cron_state *s, int64_t now);
+/* The job's times between `after` and `from` get no run, and are missed. */
+void cron_miss_earlier(struct cron_state *s, int64_t after);
 /* A new job may be the edit of `other`: it has none of its times, and begins paused if that is. */
 void cron_follow_job(struct cron_state *s, const struct cron_state *other);
 /* The job has the command of a paused job now. */

@@ -380,23 +380,20 @@ static bool has_times_of(const struct cron_state *s, const struct cron_job *job)
 	       strcmp(s->zone, job->zone) == 0 && s->grace_s == (int64_t)(job->is.grace_ms / 1000);
 }
 
-/* From when on has the line its times? None falls between a line and the one that it follows, and a
- * late edit has those of its wait. A turn runs or reports them like any that have passed. */
-static int64_t line_start(const struct planner *p, const struct cron_state *s, bool is_edited)
+/* From when on does the line run? No time falls between a line and the one that it follows. */
+static int64_t line_start(const struct planner *p, const struct cron_state *s)
 {
-	const struct cron_version *v = &p->version;
-	const bool is_late = is_edited && v->since != 0 && s->from < v->at;
-
-	if (s->from == 0 || v->at == 0 || (cron_is_active(s) && !is_late)) {
+	if (cron_is_active(s) || s->from == 0 || p->version.at == 0) {
 		return p->view->now;
 	}
-	return MIN(p->view->now, MAX(s->from, cron_version_start(v)));
+	return MIN(p->view->now, MAX(s->from, p->version.at));
 }
 
 static void enrol_line(struct planner *p, const char *name, const struct cron_job *job)
 {
 	const uint32_t line = p->is_named ? cron_times_of(p->own->tab, job) : 0;
 	struct cron_state s = *planner_record(p, name);
+	const int64_t from = s.from;
 	char message[CRON_KEY_BYTES] = "";
 	bool is_edited, has_moved = false;
 
@@ -413,9 +410,13 @@ static void enrol_line(struct planner *p, const char *name, const struct cron_jo
 	if (p->view->is_first && !planner_value(p, name, "")->has_edit) {
 		has_moved = cron_follow_zone(&s, p->view->now);
 	}
-	if (!cron_compare(&s, job, p->own->host, is_edited, line_start(p, &s, is_edited)) &&
-		!has_moved) {
+	if (!cron_compare(&s, job, p->own->host, is_edited, line_start(p, &s)) && !has_moved) {
 		return;
+	}
+	/* The times of a late edit are only reported. The line may be younger than the wait, and
+	 * another machine or a lost cluster may have run them under another name. */
+	if (p->version.since != 0 && from != 0 && from < p->version.at) {
+		cron_miss_earlier(&s, MAX(from, p->version.since));
 	}
 	if (strcmp(s.differs, p->own->host) == 0) {
 		(void)snprintf(message, sizeof message,

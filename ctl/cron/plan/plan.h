@@ -32,8 +32,8 @@ struct cron_copy {
 	uint32_t version;    /* see cron_version_of() */
 	uint32_t user;
 	const cJSON *former; /* its keys: other prefixes under which the machine has run the file */
-	int64_t written;     /* when this machine has got the file */
 	int64_t unsent;      /* when it has read the first edit since its last round; or 0 */
+	int64_t written;     /* when it has got the file of that edit; it stays after the round */
 };
 
 /* A write or removal happens only while the value is as in the view. The step's `guard` and its own

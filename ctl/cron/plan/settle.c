@@ -315,11 +315,17 @@ static bool follow_similar(
 	return follows;
 }
 
+/* From when on has a new line its times? */
+static int64_t start_of(const struct cron_version *v)
+{
+	return v->since != 0 ? v->since : v->at;
+}
+
 /* The record of a job of the version, which may have been closed by an earlier rename. */
 static struct cron_state opened_record(const struct planner *p, const char *job)
 {
 	struct cron_state s = *planner_record(p, job);
-	const int64_t from = cron_version_start(&p->version);
+	const int64_t from = start_of(&p->version);
 
 	if (cron_may_reopen(p, job)) {
 		cron_reopen(&s, from != 0 ? from : p->view->now);
@@ -352,11 +358,11 @@ static void open_job(struct planner *p, size_t i, bool is_new)
 		await_job(p, origin, &s, true);
 	}
 	await_similar(p, line, &s, true);
-	/* A past time alone is no reason to hold up the other jobs. */
+	/* A report alone is no reason to hold up the other jobs. */
 	if (follows || twin != NULL || s.awaited_token != 0 ||
 		(p->version.since != 0 &&
 			planner_value(p, line->name, "")->outcome != CRON_BLOCKED)) {
-		s.from = MAX(s.from, cron_version_start(&p->version));
+		s.from = MAX(s.from, start_of(&p->version));
 		planner_write_record(p, line->name, &s, "");
 	}
 }

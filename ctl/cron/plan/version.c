@@ -93,11 +93,6 @@ bool cron_version_has(const struct cron_version *v, const char *job)
 	return cron_item(cron_item(v->json, "jobs"), job) != NULL;
 }
 
-int64_t cron_version_start(const struct cron_version *v)
-{
-	return v->since != 0 ? v->since : v->at;
-}
-
 int cron_version_age(const struct cron_version *v, uint32_t hash)
 {
 	const cJSON *hashes = cron_item(v->json, "versions");

@@ -40,8 +40,6 @@ struct cron_version {
 void cron_version_init(struct cron_version *ret_version, const cJSON *stored, const cJSON *list);
 void cron_version_fini(struct cron_version *v);
 bool cron_version_has(const struct cron_version *v, const char *job);
-/* From when on has a new line its times? 0: that is unknown. */
-int64_t cron_version_start(const struct cron_version *v);
 /* 0 for the newest hash, and more for older ones. CRON_VERSIONS_MAX: it is unknown. */
 int cron_version_age(const struct cron_version *v, uint32_t hash);
 

@@ -150,8 +150,13 @@ times_of_an_edit_in_an_outage_are_told() {
 	for job in {shop,rebooted}/{moved,added}; do
 		wait_until 30 grep -x "$job missed" told
 	done
-	wait_until 30 test -e ran1 -a -e ran2
+	for job in {shop,rebooted}/once; do
+		wait_until 30 grep -x "$job missed" told
+	done
+	grep '/once has missed its time, .*: the cluster got its line only after that time' news
 	stop 1 2
+	[ ! -e ran1 ]
+	[ ! -e ran2 ]
 }
 
 # Checks L11.

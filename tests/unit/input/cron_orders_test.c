@@ -5,7 +5,7 @@
  * either machine at any moment. Between any two requests the other machine may act, and one machine
  * may crash. Each state is visited once.
  *
- * Further searches have a job that expires, machines that start from images, an edit in an outage,
+ * Further searches have a job that expires, machines that start from images, edits in an outage,
  * and an update of the zone data.
  *
  *   CRON_STORIES  how many of the stories are tried at most (default 7)
@@ -92,9 +92,9 @@ static uint64_t hash_on(uint64_t hash, const char *text)
 	return XXH64(text, strlen(text), hash);
 }
 
-static uint64_t hash_of(const struct position *p, bool has_crashed)
+static uint64_t hash_of(const struct position *p)
 {
-	uint64_t hash = 4 * (uint64_t)p->edits + 2 * (uint64_t)has_crashed + p->has_ended;
+	uint64_t hash = 2 * (uint64_t)p->edits + p->has_ended;
 
 	CRON_EACH (value, p->world.values) {
 		hash += hash_on(hash_on(0, value->string), value->valuestring);
@@ -111,8 +111,7 @@ static uint64_t hash_of(const struct position *p, bool has_crashed)
 /* A position that may still crash has all the futures of one that has crashed. */
 static bool is_new(struct search *s, const struct position *p)
 {
-	const uint64_t unharmed = hash_of(p, false),
-		       hash = p->has_crashed ? hash_of(p, true) : unharmed;
+	const uint64_t unharmed = hash_of(p), hash = p->has_crashed ? ~unharmed : unharmed;
 
 	if (TABLE_FIND(s->seen, unharmed) != NULL || TABLE_FIND(s->seen, hash) != NULL) {
 		return false;
@@ -493,105 +492,236 @@ static void no_order_of_images_is_silent_about_a_return_or_reports_a_past_time(v
 /* --- outages --------------------------------------------------------------------------- */
 
 #define HOURS 2
+#define FILES ((int)ARRAY_SIZE(files))
 
-/* The first machine gets an edit that adds a line, and gives another one more times. A second
- * machine may run the former version throughout. */
+/* The first edit makes a new job of a line without a name, and adds a line. The second also moves
+ * the time of the job a from the first hour to the second. */
+static const char *const files[] = {
+	A "0 1 * * * y\n@every 1h z\n",
+	A "0 1 * * * y\n@every 1h nice z\n" B X(1),
+	A "0 2 * * * y\n@every 1h nice z\n" B X(1),
+};
+
+enum line {
+	MOVED,
+	CHANGED,
+	ADDED,
+	LINES
+};
+
+/* The first machine gets the edits. A second one may run the first file throughout, and keeps the
+ * cluster. All fields of `is` count for the state. */
 struct outage {
 	struct world world;
 	const char *head; /* of the crontabs */
-	bool is_away;     /* the cluster */
-	bool has_signed_off;
-	int64_t written;  /* of the edited file; 0: the machine has the former one */
-	int64_t earliest; /* the edit has no time before this */
-	int64_t latest;   /* and all times after this; 0: no service has read it */
+	struct {
+		int64_t file, written;
+		int64_t away, signed_off;
+		int64_t paused, resumed; /* when the job a was; 0: never */
+		int64_t earliest;        /* an edit has no time before this */
+		int64_t latest[3];       /* that of a file has all after this; 0: it is unread */
+		int64_t run[LINES], reported[LINES]; /* a bit for each hour */
+	} is;
 };
 
 enum mishap {
 	HOUR_PASSES,
 	CLUSTER_GOES_OR_RETURNS,
 	FILE_IS_EDITED,
+	FILE_GETS_BOTH_EDITS,
 	IMAGE_STARTS, /* the service is killed, if it runs */
 	SERVICE_STOPS_OR_STARTS,
 	SERVICE_IS_KILLED,
+	JOB_IS_PAUSED_OR_RESUMED,
 	MISHAP_KINDS
 };
+
+static int64_t time_at(int hour)
+{
+	return START - 1 + hour * HOUR;
+}
 
 static const char *crontab_in(const struct outage *o)
 {
 	static char text[128];
 
-	(void)snprintf(text, sizeof text, "%s" A "%s", o->head,
-		o->written != 0 ? "@every 1h y\n" B X(1) : "0 0 30 2 * y\n");
+	(void)snprintf(text, sizeof text, "%sCRON_TZ=UTC\n%s", o->head, files[o->is.file]);
 	return text;
+}
+
+static void note_reading(struct outage *o)
+{
+	for (int file = 1; file <= o->is.file; file++) {
+		o->is.latest[file] = o->is.latest[file] != 0 ? o->is.latest[file] : o->world.now;
+	}
 }
 
 static void start_service(struct outage *o)
 {
 	struct world *w = &o->world;
-
-	world_boot(w, 0, crontab_in(o), o->written);
 	/* For the cluster, a machine that has signed off is down, and the other stands in. */
-	if (o->has_signed_off && w->machines[1].tab != NULL) {
-		o->earliest = o->latest = w->now;
+	const bool was_down = o->is.signed_off && w->machines[1].tab != NULL;
+
+	world_boot(w, 0, crontab_in(o), o->is.written);
+	note_reading(o);
+	for (int file = 1; file <= o->is.file; file++) {
+		o->is.latest[file] = was_down ? w->now : MAX(o->is.latest[file], o->is.written);
 	}
-	if (o->written != 0 && o->latest == 0) {
-		o->latest = w->now;
+	o->is.earliest = MAX(o->is.earliest, was_down ? w->now : o->is.written);
+}
+
+static bool edit_file(struct outage *o, int64_t file)
+{
+	struct world *w = &o->world;
+
+	if (file >= FILES) {
+		return false;
 	}
+	o->is.file = file;
+	o->is.written = w->now;
+	if (w->machines[0].tab != NULL) {
+		o->is.earliest = w->machines[0].unsent != 0 ? o->is.earliest : w->now;
+		world_load(w, 0, crontab_in(o));
+		note_reading(o);
+	}
+	return true;
+}
+
+/* The pause spans the second hour's time. */
+static bool pause_or_resume(struct outage *o)
+{
+	const int64_t now = o->world.now;
+	const bool pauses = o->is.paused == 0;
+
+	if (o->is.resumed != 0 || (pauses ? now != START + HOUR : now == o->is.paused)) {
+		return false;
+	}
+	*(pauses ? &o->is.paused : &o->is.resumed) = now;
+	world_pause(&o->world, o->head[0] != '\0' ? "shop/a" : "a", pauses);
+	return true;
 }
 
 /* false: it cannot happen. */
 static bool befall(struct outage *o, enum mishap mishap)
 {
 	struct world *w = &o->world;
-	const bool runs = w->machines[0].tab != NULL;
 
 	if (mishap == HOUR_PASSES) {
 		w->now += HOUR;
 		return w->now <= START + HOURS * HOUR;
 	}
+	if (mishap == FILE_IS_EDITED || mishap == FILE_GETS_BOTH_EDITS) {
+		return edit_file(o, o->is.file + (mishap == FILE_IS_EDITED ? 1 : 2));
+	}
+	if (mishap == JOB_IS_PAUSED_OR_RESUMED) {
+		return pause_or_resume(o);
+	}
 	if (mishap == CLUSTER_GOES_OR_RETURNS) {
-		o->is_away = !o->is_away;
-	} else if (mishap == FILE_IS_EDITED || mishap == IMAGE_STARTS) {
-		if (o->written != 0) {
+		o->is.away = !o->is.away;
+	} else if (mishap == IMAGE_STARTS) {
+		if (o->is.file != 0) {
 			return false;
 		}
-		o->written = mishap == IMAGE_STARTS ? START - DAY : w->now;
-		o->earliest = MAX(o->earliest, o->written);
-		if (runs || mishap == IMAGE_STARTS) {
-			start_service(o);
-		}
-	} else if (!runs) {
+		o->is.file = FILES - 1;
+		start_service(o);
+	} else if (w->machines[0].tab == NULL) {
 		start_service(o);
 		return mishap == SERVICE_STOPS_OR_STARTS;
-	} else if (mishap == SERVICE_IS_KILLED || o->is_away) {
+	} else if (mishap == SERVICE_IS_KILLED || o->is.away) {
 		w->machines[0].tab = NULL;
 	} else {
 		world_stop(w, 0);
-		o->has_signed_off = true;
+		o->is.signed_off = true;
 	}
 	return true;
 }
 
-/* No turn has been taken, so the next time of a line is its first. */
-static void check_first_times(const struct outage *o)
+/* Note the times that the record reports, and take a turn if its job has a line. */
+static void take_turn_of(struct outage *o, const char *job)
 {
-	for (size_t line = 0; line < 2; line++) {
-		const struct world *w = &o->world;
-		const struct cron_state s = world_record(w, world_job(w, 0, line));
+	const struct cron_run run = {.token = 1, .began_ms = (uint64_t)o->world.now * 1000};
+	const char letter = cron_short_name(job)[0];
+	const enum line named = letter == 'a' ? MOVED : ADDED;
+	const enum line line = letter <= 'b' ? named : CHANGED;
+	struct cron_state s = world_record(&o->world, job);
+	struct cron_gap gap = s.skipped;
+	const bool runs = cron_is_active(&s) && cron_begin(&s, &run, 0, &gap);
 
-		expect(w, s.next > o->earliest, "no line has a time from before its deploy");
-		expect(w, s.next <= o->latest + HOUR, "each time since the edit waits for a turn");
+	for (int hour = 1; hour <= HOURS; hour++) {
+		const int64_t time = time_at(hour), bit = 1 << hour;
+
+		if (runs && s.last.time == time) {
+			expect(&o->world, (o->is.run[line] & bit) == 0, "no time runs twice");
+			o->is.run[line] |= bit;
+		}
+		if (s.missed != 0 && gap.first <= time && time < gap.until) {
+			o->is.reported[line] |= bit;
+		}
+	}
+	if (runs) {
+		cron_end(&s, &(struct cron_settings){0}, CRON_DONE, o->world.now);
+	}
+	world_save(&o->world, job, &s);
+}
+
+static void take_turns(struct outage *o)
+{
+	CLEANUP(json_freep) cJSON *jobs = cJSON_CreateObject();
+
+	CRON_EACH (value, o->world.values) {
+		if (strchr(value->string, '@') == NULL) {
+			(void)cJSON_AddNullToObject(jobs, value->string);
+		}
+	}
+	CRON_EACH (job, jobs) {
+		take_turn_of(o, job->string);
+	}
+}
+
+/* A time that only an edit has, from the file with this number on. */
+static void check_new_time(const struct outage *o, enum line line, int hour, int file)
+{
+	const struct world *w = &o->world;
+	const bool is_reported = (o->is.reported[line] & 1 << hour) != 0;
+
+	expect(w, (o->is.run[line] & 1 << hour) == 0,
+		"no time runs from before the cluster had its line");
+	if (line == MOVED && o->is.paused != 0) {
+		expect(w, !is_reported, "no time of a pause is reported");
+	} else if (o->is.file < file || time_at(hour) < o->is.earliest) {
+		/* The report of an overdue time of the former schedule reaches to the present. */
+		expect(w, !is_reported || (line == MOVED && (o->is.reported[line] & 1 << 1) != 0),
+			"no time from before the wait is reported");
+	} else if (time_at(hour) > o->is.latest[file]) {
+		expect(w, is_reported, "each time since the edit is reported");
+	}
+}
+
+static void check_times(const struct outage *o)
+{
+	const int64_t moved = o->is.run[MOVED] | o->is.reported[MOVED];
+	const int64_t changed = o->is.run[CHANGED] | o->is.reported[CHANGED];
+
+	for (int hour = 1; time_at(hour) < o->world.now; hour++) {
+		expect(&o->world, (changed & 1 << hour) != 0, "a changed line loses no time");
+		check_new_time(o, ADDED, hour, 1);
+		if (hour == 1) {
+			expect(&o->world, (moved & 1 << hour) != 0 || o->is.paused != 0,
+				"a time of the former schedule is run or reported");
+		} else if (o->is.file == FILES - 1) {
+			check_new_time(o, MOVED, hour, FILES - 1);
+		}
 	}
 }
 
 static bool is_new_outage(struct search *s, const struct outage *o)
 {
 	const struct machine *m = &o->world.machines[0];
-	const int64_t facts[] = {o->world.now, o->is_away, o->has_signed_off, o->written,
-		o->earliest, o->latest, m->tab != NULL, m->unsent};
-	const uint64_t hash =
-		XXH64(facts, sizeof facts, hash_of(&(struct position){o->world}, false));
+	const int64_t facts[] = {o->world.now, m->tab != NULL ? m->unsent : -1,
+		m->tab != NULL && m->unsent != 0 ? m->written : 0};
+	uint64_t hash = hash_of(&(struct position){o->world});
 
+	hash = XXH64(&o->is, sizeof o->is, XXH64(facts, sizeof facts, hash));
 	if (TABLE_FIND(s->seen, hash) != NULL) {
 		return false;
 	}
@@ -599,42 +729,49 @@ static bool is_new_outage(struct search *s, const struct outage *o)
 	return true;
 }
 
-/* An order ends when the edit has reached the cluster. */
-static void visit_outage(struct search *s, const struct outage *o) /* NOLINT(misc-no-recursion) */
+static void visit_outage(struct search *s, const struct outage *o);
+
+/* An order ends when an edit has reached the cluster. */
+static void go_on(struct search *s, struct outage *o) /* NOLINT(misc-no-recursion) */
 {
-	if (!is_new_outage(s, o)) {
+	if (o->is.away || o->world.machines[0].tab == NULL) {
+		visit_outage(s, o);
 		return;
 	}
+	world_settle(&o->world);
+	take_turns(o);
+	if (o->is.file != 0) {
+		check_times(o);
+		s->ends++;
+		return;
+	}
+	o->is.earliest = o->world.now;
+	o->is.signed_off = false;
+	visit_outage(s, o);
+}
+
+static void visit_outage(struct search *s, const struct outage *o) /* NOLINT(misc-no-recursion) */
+{
 	for (enum mishap mishap = 0; mishap < MISHAP_KINDS; mishap++) {
 		struct outage next = *o;
-		bool is_possible, has_cluster;
 
 		next.world = world_copy(&o->world);
-		is_possible = befall(&next, mishap);
-		has_cluster = is_possible && !next.is_away && next.world.machines[0].tab != NULL;
-		if (has_cluster) {
-			world_settle(&next.world);
-		}
-		if (has_cluster && next.written != 0) {
-			check_first_times(&next);
-			s->ends++;
-		} else if (has_cluster) {
-			next.earliest = next.world.now;
-			next.latest = 0;
-			next.has_signed_off = false;
-			visit_outage(s, &next);
-		} else if (is_possible) {
-			visit_outage(s, &next);
+		if (befall(&next, mishap) && is_new_outage(s, &next)) {
+			if (mishap == HOUR_PASSES && next.world.machines[1].tab != NULL) {
+				take_turns(&next);
+			}
+			go_on(s, &next);
 		}
 		world_fini(&next.world);
 	}
 }
 
-/* Checks L11, L29. */
+/* Checks L11, L27, L29. */
 static void no_order_of_outages_and_restarts_loses_or_invents_a_time(void **state)
 {
 	for (int i = 0; i < 4; i++) {
-		struct outage o = {world_new(), i % 2 == 0 ? SHOP : "", .earliest = START};
+		struct outage o = {world_new(), i % 2 == 0 ? SHOP : "",
+			{.written = START - DAY, .earliest = START}};
 		struct search s = {0};
 
 		for (int m = 0; m <= i / 2; m++) {

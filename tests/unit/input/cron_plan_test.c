@@ -483,14 +483,13 @@ static void a_due_time_is_taken_over_or_reported(void **state)
 	assert_int_equal(w.machines[0].n_unattended, 1);
 }
 
-/* Returns the time that a turn finds missed; 0: none. It must begin the run for `time`; 0: none. */
-static int64_t missed_at_turn(size_t line, int64_t time)
+/* Returns the time that a turn finds missed; 0: none. It must begin no run. */
+static int64_t missed_at_turn(size_t line)
 {
 	const struct cron_run run = {.token = 1, .began_ms = (uint64_t)w.now * 1000};
 	struct cron_state s = record(line);
 
-	assert_int_equal(
-		cron_begin(&s, &run, w.restored, &(struct cron_gap){0}) ? s.last.time : 0, time);
+	assert_false(cron_begin(&s, &run, w.restored, &(struct cron_gap){0}));
 	return s.missed;
 }
 
@@ -523,14 +522,13 @@ static void check_late_edit(const char *const crontabs[3], enum timing timing)
 	}
 	pass(1);
 	deploy(0, crontabs[2]);
-	assert_int_equal(missed_at_turn(0, timing == IN_OUTAGE ? START - 1 + 3 * HOUR : 0),
-		timing == AFTER_RESTORE ? 0 : START - 1 + HOUR + HOUR);
+	assert_int_equal(missed_at_turn(0), timing == AFTER_RESTORE ? 0 : START - 1 + HOUR + HOUR);
 
 	/* Forgotten just after a run, it is a new job. */
 	pass(HOUR);
 	world_put(&w, job(0), NULL);
 	pass(1);
-	assert_int_equal(missed_at_turn(0, 0), 0);
+	assert_int_equal(missed_at_turn(0), 0);
 }
 
 /* Checks L29. */
@@ -546,7 +544,7 @@ static void a_start_from_an_image_reports_no_past_time(void **state)
 		world_boot(&w, 0, text, w.now - HOUR - HOUR);
 		world_settle(&w);
 		for (size_t line = 0; line < 2 + i; line++) {
-			assert_int_equal(missed_at_turn(line, 0), 0);
+			assert_int_equal(missed_at_turn(line), 0);
 		}
 	}
 }
@@ -560,7 +558,7 @@ static void an_edit_runs_no_time_from_before_the_restore(void **state)
 	w.now += HOUR;
 	world_restore(&w, empty);
 	world_settle(&w);
-	assert_int_equal(missed_at_turn(0, 0), START - 1 + HOUR);
+	assert_int_equal(missed_at_turn(0), START - 1 + HOUR);
 }
 
 static void an_image_from_before_a_restore_has_no_past_time_on_a_running_machine(void **state)
@@ -576,7 +574,7 @@ static void an_image_from_before_a_restore_has_no_past_time_on_a_running_machine
 	(void)snprintf(text, sizeof text, "%s" A "@daily y\n" B X(0), head);
 	world_boot(&w, 0, text, START);
 	world_settle(&w);
-	assert_int_equal(missed_at_turn(1, 0), 0);
+	assert_int_equal(missed_at_turn(1), 0);
 }
 
 /* Checks L11, L28. */

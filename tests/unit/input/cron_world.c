@@ -178,7 +178,11 @@ void world_boot(struct world *w, int machine, const char *crontab, int64_t built
 
 void world_load(struct world *w, int machine, const char *crontab)
 {
-	world_boot(w, machine, crontab, w->now);
+	struct machine *m = &w->machines[machine];
+	const int64_t unsent = m->tab != NULL ? m->unsent : 0;
+
+	world_boot(w, machine, crontab, unsent != 0 ? m->written : w->now);
+	m->unsent = unsent != 0 ? unsent : w->now;
 }
 
 void world_stop(struct world *w, int machine)
@@ -305,6 +309,9 @@ bool world_step(struct world *w, int machine)
 	}
 	read_value(w, &view, "shop/" CRON_CURRENT);
 	view.values->has_edit = m->has_claimed;
+	CRON_EACH (value, w->values) { /* each value that the view lacks costs another plan */
+		(void)cron_view_set(&view, value->string, value->valuestring);
+	}
 	while (plan(w, machine, &view, &step) && skip_commands(&view, &step)) {
 	}
 	for (size_t i = 0; i < step.n_writes; i++) {
