@@ -173,8 +173,8 @@ static const char *flaw_of(const cJSON *job)
 	static const char *const reasons[][2] = {
 		{"expired", "its result has expired: raise keep_results"},
 		{"no_room", "its result was dropped, because the store was full"},
-		{"none",
-			"its worker has given no result: use 'coordctl queue run' of this release"},
+		{"none", "its worker has given no result: only 'coordctl queue run' and workers "
+			 "over HTTP can give one"},
 	};
 
 	if (cJSON_HasObjectItem(job, "result")) {
