@@ -69,6 +69,7 @@ fs_sources = files(
   'locks/dir.c',
   'locks/file.c',
   'locks/handle.c',
+  'locks/hurry.c',
   'locks/inode.c',
   'locks/locks.c',
   'locks/lost_signal.c',

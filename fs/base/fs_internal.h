@@ -82,6 +82,7 @@ struct fs {
 	struct dues dues; /* the timers of requests, also for the folders */
 	struct notifier notifier;
 	uint64_t answer_within_ms;          /* the limit of timeout.h; 0: none */
+	struct timeout *timeouts;           /* utlist, by listed_ms; borrowed */
 	struct took_request *took_requests; /* uthash; under way */
 	struct took_request *took_free;
 

@@ -3,7 +3,7 @@
  *
  * Happy path: run() finds the value here and answers within the request.
  *
- * Failures: an interrupt, the end of the mount and the kernel's time limit cancel. Changes that the
+ * Failures: an interrupt, the end of the mount and a timeout (timeout.h) cancel. Changes that the
  * log has by then still happen. Only an interrupted caller waits for their result, as any other
  * answer could be wrong.
  */
@@ -125,6 +125,19 @@ static void begin_wait(struct cached_op *op)
 	cached_op_check(op);
 }
 
+/* Other requests give up sooner after one that has waited in vain for all its time. */
+static void note_end(const struct cached_op *op, enum status st)
+{
+	if (cached_op_locks_dir(op)) {
+		bool gave_up = op->late || st == ST_TIMEOUT;
+
+		op->fs->cached_state->stuck_ms = gave_up ? uv_now(op->fs->loop) : 0;
+	}
+	if (op_has_timed_out(&op->wait.progress, st)) {
+		cached_note_timeout(op);
+	}
+}
+
 /* Continues a waiting request after run() or decided() has returned `st`. */
 static void go_on(struct cached_op *op, enum status st)
 {
@@ -133,13 +146,8 @@ static void go_on(struct cached_op *op, enum status st)
 		begin_wait(op);
 		return;
 	}
-	if (cached_op_locks_dir(op)) {
-		bool gave_up = op->late || st == ST_TIMEOUT;
-
-		op->fs->cached_state->stuck_ms = gave_up ? uv_now(op->fs->loop) : 0;
-	}
-	if (op_has_timed_out(&op->wait.progress, st)) {
-		cached_note_timeout(op);
+	if (!op->wait.timeout.is_cut_short) {
+		note_end(op, st);
 	}
 	if (st != ST_OK) {
 		refuse(op, st);

@@ -138,6 +138,7 @@ static void on_lost_wake(uv_async_t *async)
 		lock_ops_lost(h);
 		lock_handle_poke(h);
 	}
+	hurry_holders(fs);
 	if (lost_signal_go_on(fs)) {
 		locks_lost_soon(fs);
 	} else {
@@ -250,6 +251,7 @@ void fs_locks_shutdown(struct fs *fs)
 	struct lock_handle *h, *h_next;
 	int face;
 
+	hurry_end(fs);
 	names_shutdown(fs);
 	on_session_lost(fs);
 	while (lost_signal_go_on(fs)) { /* no turn of the loop follows */

@@ -11,12 +11,14 @@
  *    op.c           requests that wait for the cluster
  *    record.c       owners of byte ranges
  *    lost_signal.c  signals for holders of lost locks
+ *    hurry.c        ends the calls that keep such holders from handling the signal
  *    xattr.c        extended attributes
  */
 #ifndef COORDFS_FS_LOCKS_H
 #define COORDFS_FS_LOCKS_H
 
 #include "fs/base/rooms.h"
+#include "fs/locks/hurry.h"
 #include "fs/locks/inode.h"
 #include "fs/takeover/signaller.h"
 
@@ -29,6 +31,7 @@
 struct losses {
 	size_t n_locks; /* since lost_wake was last called */
 	struct signaller signaller;
+	struct hurry hurry;
 	uint64_t learned_ms; /* `signalled_ms` of the guard whose signals were skipped last */
 	bool warned;         /* that locks are refused for lack of room in the journal */
 };

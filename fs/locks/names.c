@@ -19,6 +19,7 @@
 #include "fs/base/dir.h"
 #include "fs/base/interruption.h"
 #include "fs/base/status_errno.h"
+#include "fs/base/timeout.h"
 #include "fs/locks/handle.h"
 #include "fs/locks/locks.h"
 #include "fs/locks/lost_signal.h"
@@ -48,7 +49,8 @@ struct name_op {
 	enum name_op_kind kind;
 	struct core_op *core_op; /* borrowed from the core */
 	struct interruption interruption;
-	bool shutdown;
+	struct timeout timeout;
+	int given_up;             /* the errno, if give_up() was called */
 	bool reserved;            /* see lost_signal_reserve() */
 	uint32_t tid;             /* the thread that asks */
 	struct fuse_file_info fi; /* NAME_TAKE */
@@ -71,6 +73,7 @@ static void op_free(struct name_op *op)
 		holders_unreserve(op->fs->o.holders);
 	}
 	interruption_end(&op->interruption);
+	timeout_end(op->fs, &op->timeout);
 	DL_DELETE(op->fs->lock_state->name_ops, op);
 	free(op);
 }
@@ -229,8 +232,8 @@ static int failure(const struct name_op *op, enum status st)
 	if (st == ST_BUSY || st == ST_DENIED) {
 		return refusal(op, st);
 	}
-	if (op->shutdown || st == ST_CANCELLED) {
-		return op->shutdown ? ESHUTDOWN : EINTR;
+	if (op->given_up != 0) {
+		return op->given_up;
 	}
 	return st == ST_LOST && op->kind == NAME_DROP ? 0
 						      : errno_of(st); /* a lost lock is given up */
@@ -250,6 +253,18 @@ static void op_done(void *arg, enum status st, uint64_t token)
 
 /* --- requests ------------------------------------------------------------------------------- */
 
+/* Answers the request now, and frees `op`. */
+static void give_up(struct name_op *op, int answer)
+{
+	op->given_up = answer;
+	core_interrupt(op->fs->o.core, op->core_op); /* calls op_done() */
+}
+
+static void op_overdue(fuse_req_t req, void *data)
+{
+	give_up(data, ETIMEDOUT);
+}
+
 static struct name_op *op_new(
 	struct fs *fs, fuse_req_t req, enum name_op_kind kind, struct core_name name)
 {
@@ -263,6 +278,7 @@ static struct name_op *op_new(
 	op->name_len = name.len;
 	memcpy(op->name, name.bytes, name.len);
 	DL_APPEND(fs->lock_state->name_ops, op);
+	timeout_begin(fs, &op->timeout, req, op_overdue, op);
 	return op;
 }
 
@@ -529,8 +545,7 @@ void names_shutdown(struct fs *fs)
 	struct name_op *op;
 
 	while ((op = fs->lock_state->name_ops) != NULL) {
-		op->shutdown = true;
-		core_interrupt(fs->o.core, op->core_op); /* op_done() frees it */
+		give_up(op, ESHUTDOWN);
 	}
 }
 

@@ -459,6 +459,9 @@ static void op_start(struct lock_op *op)
 		fuse_req_interrupt_func(req, op_interrupted, op);
 	}
 	timeout_begin(op->fs, &op->timeout, op->req, op_overdue, op);
+	if (!is_soon_decided(op)) {
+		timeout_spare(&op->timeout);
+	}
 	if (op->wait && op->fs->n_holds > 0) {
 		due_set(&op->fs->dues, &op->slow, WAITS_MS, op_slow);
 	}

@@ -347,14 +347,19 @@ bool proc_has_signal(const char *status, const char *field, int signo)
 	return line != NULL && (strtoull(line + strlen(field), NULL, 16) >> (signo - 1) & 1) != 0;
 }
 
-/* When a signal will end a process by default, the kernel sends SIGKILL to each of its threads. */
-bool task_is_killed(uint32_t tid)
+bool task_has_pending(uint32_t tid, int signo)
 {
 	char text[2048];
 
 	return tid != 0 && proc_read(tid, "status", text, sizeof(text)) > 0 &&
-	       (proc_has_signal(text, "\nSigPnd:", SIGKILL) ||
-		       proc_has_signal(text, "\nShdPnd:", SIGKILL));
+	       (proc_has_signal(text, "\nSigPnd:", signo) ||
+		       proc_has_signal(text, "\nShdPnd:", signo));
+}
+
+/* When a signal will end a process by default, the kernel sends SIGKILL to each of its threads. */
+bool task_is_killed(uint32_t tid)
+{
+	return task_has_pending(tid, SIGKILL);
 }
 
 static bool lives(const struct core_task *task, bool if_unknown)

@@ -86,6 +86,8 @@ bool task_is_privileged(uint32_t tid);
 /* Has the thread started processes that were not waited for yet? false also if nothing is known. */
 bool task_has_children(uint32_t tid);
 
+/* Has the thread or its process been sent the signal, and not handled it yet? */
+bool task_has_pending(uint32_t tid, int signo);
 /* Has the thread been sent a signal that certainly ends it? */
 bool task_is_killed(uint32_t tid);
 /* Does the process of a thread have the file `ino` open with this access mode of open(2)? Looks at

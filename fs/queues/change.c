@@ -33,7 +33,9 @@ struct queue_change {
 	enum change_kind kind;
 	struct core_queue_op *core_op; /* borrowed from the core */
 	struct due linger;             /* set: the change is committed, and `core_op` is gone */
-	struct fuse_file_info fi;      /* CHANGE_CREATE */
+	struct timeout timeout;
+	bool is_overdue;
+	struct fuse_file_info fi; /* CHANGE_CREATE */
 	mode_t mode;
 	struct queue_inode *inode;   /* CHANGE_ATTR: counted as a lookup */
 	struct core_queue_attr attr; /* CHANGE_ATTR */
@@ -58,11 +60,17 @@ static void change_free(struct queue_change *c)
 		queue_inode_forget(c->fs, c->inode, 1);
 	}
 	due_clear(&c->fs->dues, &c->linger);
+	timeout_end(c->fs, &c->timeout);
 	DL_DELETE(c->fs->queue_state->changes, c);
 	free(c);
 }
 
 /* --- answers -------------------------------------------------------------------------------- */
+
+static int errno_of_change(const struct queue_change *c, enum status st)
+{
+	return c->is_overdue ? ETIMEDOUT : errno_of(st);
+}
 
 static void answer_create(struct queue_change *c, uint64_t queue)
 {
@@ -99,6 +107,7 @@ static void answer_lingering(struct due *d)
 static void linger(struct queue_change *c)
 {
 	fuse_req_interrupt_func(c->req, NULL, NULL);
+	timeout_end(c->fs, &c->timeout);
 	uv_update_time(c->fs->loop);
 	due_set(&c->fs->dues, &c->linger, QUEUE_TRUST_MS + QUEUE_TRUST_MS / 20, answer_lingering);
 }
@@ -178,7 +187,7 @@ static void moved(void *arg, enum status st, uint64_t count)
 	}
 	(void)fuse_reply_err(c->req, st == ST_OK && count < c->move.n
 					     ? ENOMSG
-					     : errno_of(st)); /* the caller may be gone */
+					     : errno_of_change(c, st)); /* the caller may be gone */
 	change_free(c);
 }
 
@@ -202,7 +211,7 @@ static void change_done(void *arg, enum status st, uint64_t queue)
 	if (st == ST_OK && c->kind == CHANGE_CREATE) {
 		answer_create(c, queue);
 	} else {
-		(void)fuse_reply_err(c->req, errno_of(st)); /* the caller may be gone */
+		(void)fuse_reply_err(c->req, errno_of_change(c, st)); /* the caller may be gone */
 	}
 	change_free(c);
 }
@@ -215,6 +224,17 @@ static void change_interrupted(fuse_req_t req, void *data)
 
 	/* If it cannot, the log decides soon. */
 	(void)core_queue_interrupt(c->fs->o.core, c->core_op);
+}
+
+static void change_overdue(fuse_req_t req, void *data)
+{
+	struct queue_change *c = data;
+
+	c->is_overdue = true;
+	if (!core_queue_interrupt(c->fs->o.core, c->core_op)) {
+		core_queue_forget(c->fs->o.core, c->core_op);
+		change_done(c, ST_TIMEOUT, 0);
+	}
 }
 
 /* NULL: the request was interrupted already, and is answered. */
@@ -233,6 +253,7 @@ static struct queue_change *change_new(struct fs *fs, fuse_req_t req, enum chang
 	c->kind = kind;
 	DL_APPEND(fs->queue_state->changes, c);
 	fuse_req_interrupt_func(req, change_interrupted, c);
+	timeout_begin(fs, &c->timeout, req, change_overdue, c);
 	return c;
 }
 

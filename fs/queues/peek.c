@@ -280,7 +280,9 @@ static void peek_interrupted(struct interruption *i)
 
 static void peek_overdue(fuse_req_t req, void *data)
 {
-	give_up(data, EINTR);
+	struct queue_peek *p = data;
+
+	give_up(p, timeout_errno(&p->timeout));
 }
 
 static struct queue_peek *peek_new(struct queue_handle *h, fuse_req_t req, size_t size, off_t off)

@@ -560,7 +560,7 @@ static void read_cancel(struct queue_read *r)
 	const bool waits = r->wait;
 	struct core_queue_info info;
 
-	read_refuse(r, EINTR);
+	read_refuse(r, timeout_errno(&r->timeout));
 	if (h->reads != NULL || h->items == NULL || queue_pop_has_begun(h) || awaits_rate(h)) {
 		return;
 	}
@@ -610,6 +610,9 @@ void queue_pop_read(struct queue_handle *h, fuse_req_t req, size_t size, off_t o
 	DL_APPEND(h->reads, r);
 	fuse_req_interrupt_func(req, read_interrupted, r);
 	timeout_begin(h->fs, &r->timeout, req, read_interrupted, r);
+	if (r->wait) {
+		timeout_spare(&r->timeout);
+	}
 	serve(h);
 }
 

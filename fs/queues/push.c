@@ -260,7 +260,8 @@ static void push_done(void *arg, enum status st, uint64_t id)
 			p->req, p->taken); /* committed, even if the caller is gone */
 	} else {
 		/* Nothing was pushed, but after ST_TIMEOUT and ST_LOST that is not certain. */
-		(void)fuse_reply_err(p->req, errno_of(st));
+		(void)fuse_reply_err(
+			p->req, st == ST_CANCELLED ? timeout_errno(&p->timeout) : errno_of(st));
 	}
 	push_free(p);
 }
@@ -286,12 +287,15 @@ static void push_interrupted(struct interruption *i)
 	}
 }
 
-/* The request has waited for as long as it may: as if a signal came. */
+/* The request has waited for as long as it may: as if a signal came, unless it must end now. */
 static void push_overdue(fuse_req_t req, void *data)
 {
 	struct queue_push *p = data;
 
-	(void)core_queue_interrupt(p->h->fs->o.core, p->core_op);
+	if (!core_queue_interrupt(p->h->fs->o.core, p->core_op) && p->timeout.is_cut_short) {
+		core_queue_forget(p->h->fs->o.core, p->core_op);
+		push_done(p, ST_TIMEOUT, 0);
+	}
 }
 
 static struct queue_push *push_new(struct queue_handle *h, fuse_req_t req, enum push_kind kind)

@@ -124,7 +124,9 @@ static void on_poll(struct due *d)
 
 static void wait_interrupted(fuse_req_t req, void *data)
 {
-	wait_end(data, EINTR);
+	struct queue_wait *w = data;
+
+	wait_end(w, timeout_errno(&w->timeout));
 }
 
 void queue_wait_read(struct queue_handle *h, fuse_req_t req, size_t size, off_t off, int flags)
@@ -148,6 +150,9 @@ void queue_wait_read(struct queue_handle *h, fuse_req_t req, size_t size, off_t 
 	w->op = core_queue_catch_up(h->fs->o.core, on_caught_up, w);
 	fuse_req_interrupt_func(req, wait_interrupted, w);
 	timeout_begin(h->fs, &w->timeout, req, wait_interrupted, w);
+	if (w->blocks) {
+		timeout_spare(&w->timeout);
+	}
 }
 
 void queue_wait_close(struct queue_handle *h)

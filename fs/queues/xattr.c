@@ -123,10 +123,12 @@ struct queue_question {
 	enum queue_xattr xattr;
 	size_t size;
 	struct core_count *count; /* borrowed from the core */
+	struct timeout timeout;
 };
 
 static void question_free(struct queue_question *q)
 {
+	timeout_end(q->fs, &q->timeout);
 	DL_DELETE(q->fs->queue_state->questions, q);
 	free(q);
 }
@@ -157,6 +159,11 @@ static void question_interrupted(fuse_req_t req, void *data)
 	question_end(data, EINTR);
 }
 
+static void question_overdue(fuse_req_t req, void *data)
+{
+	question_end(data, ETIMEDOUT);
+}
+
 static void ask_owner(
 	struct fs *fs, fuse_req_t req, uint64_t queue, enum queue_xattr xattr, size_t size)
 {
@@ -173,6 +180,7 @@ static void ask_owner(
 		return;
 	}
 	fuse_req_interrupt_func(req, question_interrupted, q);
+	timeout_begin(fs, &q->timeout, req, question_overdue, q);
 }
 
 void queue_questions_shutdown(struct fs *fs)

@@ -140,6 +140,61 @@ a_cut_off_leader_knows_before_the_majority_grants() {
 	expect_in_time $((TTL_MS + 1000)) 1 is_cut leader
 }
 
+# cut_busy_holders [ROW]: starts busy_holders.py on a follower, and cuts that off. Sets `node` and `holders`.
+cut_busy_holders() {
+	node=$(($(leader 1) % 3 + 1))
+	: >"$work/busy"
+	"$SOURCE/tests/mount/locks/busy_holders.py" "$(mnt "$node")" "$work" "$@" >"$work/busy" &
+	process[busy]=$!
+	wait_until 20 told busy ready
+	read -r -a holders < <(cut -d ' ' -f 2- "$work/busy")
+	grab new $((node % 3 + 1)) busy
+	wait_until 5 waits_or_has $((node % 3 + 1)) busy new
+	# shellcheck disable=SC2064 # the variable is gone by then
+	trap "join_again $node; kill -CONT $(node_pid "$node"); case_cleanup" EXIT
+	cut_off "$node"
+	kill -USR1 "${process[busy]}"
+}
+
+# Without help, the calls would wait for the 30 seconds of --timeo.
+all_handle_their_signal() {
+	comes_true 20000 told busy handled || fail "only these have handled the signal: $(cat "$work/handled")"
+	wait_until 10 has new
+	join_again "$node"
+	wait "${process[busy]}" || fail "a call has not outlasted the outage"
+	wait_until 20 serves "$node"
+	drop new
+}
+
+holders_are_busy() {
+	local node holders row at_ms
+
+	cut_busy_holders
+	all_handle_their_signal
+	read -r row at_ms < <(sort -n -k 2 "$work/handled" | tail -n 1)
+	note "the last of ${#holders[@]} holders, $row, has ended at $at_ms ms, and the next one began at $(held_ms new) ms"
+	it_took $((at_ms - $(held_ms new)))
+}
+
+# Checks L30.
+no_call_keeps_a_holder_from_handling_its_signal() {
+	expect_in_time 0 1 holders_are_busy
+}
+
+has_sigterm_pending() { grep -q '^ShdPnd:.*4000$' "/proc/$1/status"; } # PID
+
+# coordd does not learn from the guard which processes have inherited a lock.
+nor_if_the_guard_has_sent_the_signal() {
+	local node holders
+
+	cut_busy_holders push_with_signalfd
+	kill -STOP "$(node_pid "$node")"
+	wait_until 10 has_sigterm_pending "${holders[0]}"
+	wait_until 10 has new
+	kill -CONT "$(node_pid "$node")"
+	all_handle_their_signal
+}
+
 # A node that is slow warns before it has given up the connection, and then knows only that nothing comes.
 the_warning_about_a_cut_has_its_reason() {
 	local cuts=0
@@ -225,6 +280,8 @@ run_cases \
 	nobody_can_read_what_the_nodes_say \
 	a_cut_off_follower_knows_before_the_majority_grants \
 	a_cut_off_leader_knows_before_the_majority_grants \
+	no_call_keeps_a_holder_from_handling_its_signal \
+	nor_if_the_guard_has_sent_the_signal \
 	the_warning_about_a_cut_has_its_reason \
 	a_cut_off_node_knows_first_also_of_locks_that_were_delegated_to_it \
 	without_a_majority_nobody_is_granted_anything \
