@@ -104,6 +104,24 @@ static void add_rename(struct inotify *in, const struct core_change *change, uin
 	}
 }
 
+/* A commit moves a staged file to its name, so no watcher has seen the file being made and written.
+ * These events come under the new name. Some recursive watchers ignore a directory that is moved
+ * in, so a directory is only made. */
+static void add_committed(struct inotify *in, const struct core_change *change, uint64_t since)
+{
+	struct core_stored placed = change->at;
+
+	placed.dir = change->to.dir;
+	placed.name = change->to.name;
+	add(in, call_on(in, CALL_MAKE, &placed, since));
+	if (!placed.directory) {
+		add_rename(in, change, since);
+	}
+	if (!placed.directory && !placed.symlink) {
+		add(in, call_on(in, CALL_WRITE, &placed, since));
+	}
+}
+
 static void add_calls(struct inotify *in, const struct core_change *change, uint64_t since)
 {
 	const struct core_stored *at = &change->at;
@@ -121,6 +139,8 @@ static void add_calls(struct inotify *in, const struct core_change *change, uint
 		add(in, call_on(in, CALL_ATTRIB, at, since));
 	} else if (kind == CORE_CHANGE_REMOVED) {
 		add(in, call_on(in, CALL_REMOVE, at, since));
+	} else if (kind == CORE_CHANGE_RENAMED && at->dir == 0) { /* it was staged */
+		add_committed(in, change, since);
 	} else if (kind != CORE_CHANGE_MADE) {
 		add_rename(in, change, since);
 	}

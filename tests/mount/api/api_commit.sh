@@ -203,13 +203,23 @@ readers_on_mounts_never_see_half_of_a_commit() {
 	wait "${readers[1]}"
 }
 
-a_watcher_gets_what_mv_would_give_it() {
+a_watcher_hears_that_files_are_made_and_written() {
+	local machine wanted watchers=()
 	done_by 1 '{"write":[{"key":"watched/a","value":"0"},{"key":"watched/b","value":"0"}]}'
-	inotifywait -m -e moved_to,delete,create --format '%e %f' "$(value 2 watched)" >"$work/events" 2>"$work/ready" &
-	wait_until 10 grep established "$work/ready"
-	done_by 1 '{"write":[{"key":"watched/a","value":"1"},{"key":"watched/sub/c","value":"1"}],"remove":[{"key":"watched/b"}]}'
-	wait_until 10 has_lines_at_least "$work/events" 3
-	expect_equal "DELETE b,MOVED_TO a,MOVED_TO,ISDIR sub" "$(LC_ALL=C sort "$work/events" | paste -sd,)" "the events"
+	for machine in 1 2 c1; do
+		inotifywait -m -e moved_to,delete,create,modify,close_write --format '%e %f' "$(value $machine watched)" \
+			>"$work/events$machine" 2>"$work/ready$machine" &
+		watchers+=($!)
+		wait_until 10 grep established "$work/ready$machine"
+	done
+	done_by 1 '{"write":[{"key":"watched/sub/c","value":"1"}],"remove":[{"key":"watched/b"}]}'
+	answers 200 .version post 1 /cache/replace '{"key":"watched/a","value":"1"}'
+	wanted='DELETE b;CREATE,ISDIR sub;CREATE a;MOVED_TO a;MODIFY a;CLOSE_WRITE,CLOSE a'
+	for machine in 1 2 c1; do
+		wait_until 10 has_lines_at_least "$work/events$machine" 6
+		expect_equal "$wanted" "$(paste -sd';' "$work/events$machine")" "the events on $machine"
+	done
+	kill "${watchers[@]}"
 }
 
 # Checks V39.
@@ -231,7 +241,7 @@ run_cases \
 	what_does_not_fit_the_tree_changes_nothing \
 	a_large_value_comes_in_pieces_and_goes_to_redis \
 	readers_on_mounts_never_see_half_of_a_commit \
-	a_watcher_gets_what_mv_would_give_it \
+	a_watcher_hears_that_files_are_made_and_written \
 	a_replacement_makes_one_entry_and_no_other_name \
 	a_step_has_a_limit_and_a_new_directory_has_none \
 	a_change_of_tokens_ends_a_commit_in_parts \
