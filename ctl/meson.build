@@ -124,6 +124,7 @@ ctl_sources = files(
   'values/check.c',
   'values/listing.c',
   'values/ls.c',
+  'values/pieces.c',
   'values/value.c',
   'values/value_run.c',
   'values/watch.c',

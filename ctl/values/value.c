@@ -9,6 +9,7 @@
 #include "ctl/history/past.h"
 #include "ctl/http/client.h"
 #include "ctl/locks/record.h"
+#include "ctl/values/pieces.h"
 
 #define PUT_MAX (1500u << 10) /* in base64, that fits into the body of a request */
 
@@ -34,7 +35,8 @@ static cJSON *with_value(cJSON *body, const char *value)
 }
 
 /* Send a request about the name in its first field, and print the result. */
-static int ask(const struct ctl *ctl, const char *node, const char *path, cJSON *body)
+static int ask_by(struct answer (*send)(struct client *, const struct call *),
+	const struct ctl *ctl, const char *node, const char *path, cJSON *body)
 {
 	CLEANUP(freep) char *name = xstrdup(body->child->valuestring);
 	struct client *c = client_new(node);
@@ -44,7 +46,8 @@ static int ask(const struct ctl *ctl, const char *node, const char *path, cJSON 
 
 	(void)body_add(body, "version", ctl->if_version);
 	/* Only its own node can serve a client, while any node serves a lease. */
-	a = CALL(c, path, body, .only_once = cJSON_HasObjectItem(body, "client_id"));
+	a = send(
+		c, &(struct call){path, body, .only_once = cJSON_HasObjectItem(body, "client_id")});
 	client_need_status(c, &a);
 	if (ctl->replaces_file && answer_says(&a, "no_path")) {
 		ctl_fail(CTL_FAILED,
@@ -71,6 +74,11 @@ static int ask(const struct ctl *ctl, const char *node, const char *path, cJSON 
 	return CTL_OK;
 }
 
+static int ask(const struct ctl *ctl, const char *node, const char *path, cJSON *body)
+{
+	return ask_by(client_call, ctl, node, path, body);
+}
+
 int ctl_get(const struct ctl *ctl)
 {
 	cJSON *body = body_with("key", ctl_key(ctl));
@@ -79,11 +87,11 @@ int ctl_get(const struct ctl *ctl)
 		ctl_usage("a history has no versions: give either --at or --print-version");
 	}
 	if (ctl->at != NULL) {
-		return ask(ctl, ctl->socket, "/history/read",
+		return ask_by(pieces_read, ctl, ctl->socket, "/history/read",
 			body_add(body, "at", past_moment(ctl, "--at")));
 	}
 	(void)cJSON_AddTrueToObject(body, "follow");
-	return ask(ctl, ctl->socket, "/cache/read", body);
+	return ask_by(pieces_read, ctl, ctl->socket, "/cache/read", body);
 }
 
 int ctl_put(const struct ctl *ctl)

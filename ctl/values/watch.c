@@ -18,6 +18,7 @@
 #include "ctl/ctl.h"
 #include "ctl/http/pages.h"
 #include "ctl/values/listing.h"
+#include "ctl/values/pieces.h"
 #include "ctl/run/run.h"
 #include "ctl/run/signals.h"
 
@@ -82,7 +83,7 @@ static struct answer ask_for_value(
 	struct answer a;
 
 	call.path = "/cache/read";
-	a = client_call(w->client, &call);
+	a = pieces_read(w->client, &call);
 	client_need_status(w->client, &a);
 	return a;
 }

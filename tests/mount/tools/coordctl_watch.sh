@@ -61,7 +61,7 @@ a_refusal_of_the_value_ends_no_watch() {
 	ctl put spoilt/v 0
 	watching_as_nobody --skip-empty spoilt/v -- sh -c 'echo "$COORDFS_VALUE"'
 	sees 0
-	for spoil in 'install -m 600 /dev/null new' 'head -c 2200000 /dev/zero >new' 'ln -s loop loop && ln -s loop new' 'ln -s ../../locks new' \
+	for spoil in 'install -m 600 /dev/null new' 'ln -s loop loop && ln -s loop new' 'ln -s ../../locks new' \
 		'chmod 700 . && cp v new'; do
 		(cd "$cache/spoilt" && eval "$spoil" && mv -T new v)
 		wait_until 10 has_said $((++n))
@@ -69,6 +69,31 @@ a_refusal_of_the_value_ends_no_watch() {
 		mv -T "$cache"/spoilt/{new,v}
 		chmod 755 "$cache/spoilt"
 		sees "$(seq -s ' ' 0 $n)"
+	done
+}
+
+# A piece of the text ends within a character.
+a_value_is_read_in_pieces() {
+	local name sums=()
+	ctl put grows 0
+	watching grows -- sh -c 'cksum | tr " " :'
+	sees "$(printf 0 | cksum | tr ' ' :)"
+	sums=("$(cat seen)")
+	python3 -c 'import sys; sys.stdout.buffer.write("\u20ac".encode() * 800000)' >text
+	head -c 4300000 /dev/urandom >bytes
+	echo small >small
+	for name in text bytes small; do
+		cp $name "$cache/grows.new"
+		mv "$cache"/grows{.new,}
+		sums+=("$(cksum <$name | tr ' ' :)")
+		sees "${sums[*]}"
+		ctl get grows | cmp - $name
+		ctl get --json grows >json
+		if [ $name = bytes ]; then
+			jq -j 'select(.encoding == "base64").value' json | base64 -d | cmp - $name
+		else
+			jq -j 'select(has("encoding") | not).value' json | cmp - $name
+		fi
 	done
 }
 
@@ -292,6 +317,7 @@ run_cases \
 	a_name_that_is_made_again_is_not_seen_empty \
 	links_are_followed \
 	a_refusal_of_the_value_ends_no_watch \
+	a_value_is_read_in_pieces \
 	a_refusal_of_the_directory_repeats_no_name \
 	a_new_mode_or_owner_is_a_change \
 	a_missing_directory_is_named_once \
