@@ -106,11 +106,13 @@ void apply_compare(struct apply *a)
 		remote_fail(a->plan.in_the_way->key, obstacles[a->plan.obstacle]);
 	}
 	if (a->plan.n_counted > CORE_COMMIT_CHANGES_MAX) {
-		remote_fail(
-			a->key, FORMAT(256,
-					"%zu changes are too many for one step: the limit is %u, "
-					"and a new directory counts as one",
-					a->plan.n_counted, CORE_COMMIT_CHANGES_MAX));
+		remote_fail(a->key,
+			FORMAT(256,
+				"%zu changes are too many for one step: the limit is %u, and a new "
+				"directory counts as one. Take the subdirectories one by one, or "
+				"first remove the directory with the most changes, by 'rm -r' on a "
+				"mount",
+				a->plan.n_counted, CORE_COMMIT_CHANGES_MAX));
 	}
 }
 

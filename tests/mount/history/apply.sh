@@ -60,6 +60,7 @@ only_what_differs_is_changed_in_one_step() {
 	are_equal conf "$(value 2 app)"
 	ctl history --keep 1h app/
 	prints "" ctl apply conf/ cache/app/
+	ctl get --at '0s ago' app/large | cmp - conf/large
 
 	echo other >"$(value 3 app/other)" && sync "$(value 3 app/other)"
 	printf xy | dd of=conf/large bs=1 seek=3000000 conv=notrunc status=none
@@ -149,7 +150,7 @@ a_step_has_a_limit_but_a_new_directory_has_none() {
 	mkdir conf && seq 5000 | split -l 1 -a 4 -d - conf/
 	ctl apply conf many | wc -l | grep -x 5001
 	sed -i 's/^/x/' conf/0??? conf/10[01]? conf/102[0-4]
-	changes_nothing '1025 changes are too many' ctl apply conf many
+	changes_nothing '1025 changes are too many.*rm -r' ctl apply conf many
 	echo 1025 >conf/1024
 	ctl apply conf many | wc -l | grep -x 1024
 	expect_equal "x1 x1024 1025 5000" "$(cat "$(value c1 many)"/{0000,1023,1024,4999} | xargs)" "some values"
