@@ -22,6 +22,7 @@ fs_sources = files(
   'cache/check.c',
   'cache/dir.c',
   'cache/ephemeral.c',
+  'cache/failed_write.c',
   'cache/file.c',
   'cache/generation.c',
   'cache/grantee.c',

@@ -128,8 +128,9 @@ static enum status check_right(struct cached_op *op)
 
 static enum status setattr_run(struct cached_op *op)
 {
-	enum status st = check_right(op);
+	enum status st = cached_check_truncation(op);
 
+	st = st == ST_OK ? check_right(op) : st;
 	st = st == ST_OK ? set_value(op) : st;
 	if (st != ST_OK) {
 		return st;

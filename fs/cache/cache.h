@@ -24,6 +24,7 @@
  *    killed.c       ends requests that keep a killed program from ending
  *    write.c        changes of a value, fsync(2)
  *    rewrite.c      a value that was emptied, when the store is full
+ *    failed_write.c the kernel's truncation after a failed asynchronous write
  *    if_version.c   conditional writes
  *    ephemeral.c    values that go at their last close for writing: ephemeral.h
  *    attr.c, lock.c, xattr.c   attributes, locks and extended attributes of a value
@@ -208,6 +209,9 @@ struct cached_handle {
 	struct core_data *former;   /* owned: its bytes then; NULL: they cannot be put back */
 	uint64_t former_if_version; /* the version after the handle's last change */
 	bool undone;                /* they were put back */
+
+	/* failed_write.c */
+	uint32_t failed_writer; /* the thread, until it truncates; 0: none, or it is hidden */
 };
 
 #define CACHED_LISTINGS 16 /* that are remembered; arbitrary */
@@ -640,6 +644,11 @@ void cached_rewrite_wrote(
 	struct fs *fs, struct cached_handle *h, uint64_t before, uint64_t version);
 /* A change through the handle has found no room. true: the former value is back. */
 bool cached_rewrite_undo(struct fs *fs, struct cached_handle *h, struct core_cache_info *ret_now);
+
+/* --- failed_write.c ------------------------------------------------------------------------- */
+
+/* For a SETATTR. ST_DENIED: it is a truncation that no program has asked for. May wait. */
+enum status cached_check_truncation(struct cached_op *op);
 
 /* --- if_version.c --------------------------------------------------------------------------- */
 

@@ -64,6 +64,9 @@ static void op_free(struct cached_op *op)
 
 static void refuse(struct cached_op *op, enum status st)
 {
+	if (op->kind == CACHED_WRITE) {
+		op->h->failed_writer = cached_op_tid(op);
+	}
 	if (op->kind == CACHED_REFRESH) {
 		cached_grant_refreshed(op, st);
 	} else if (op->req != NULL && op->kind == CACHED_LINK && st == ST_TOO_BIG) {

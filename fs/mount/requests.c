@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "include/coordfs/util.h"
+#include "fs/cache/cache.h"
 #include "fs/mount/dentries.h"
 #include "fs/base/device.h"
 #include "fs/mount/mount.h"
@@ -320,10 +321,15 @@ static void wake_pollers(struct fs *fs)
 /* Fails a request that may have had an effect. */
 static void fail_request(struct fs *fs, const struct fuse_in_header *h)
 {
-	struct queue_handle *writer = is_push(fs, h) ? ids_find(&fs->handles, handle_of(h)) : NULL;
+	const struct inode *inode = ids_find(&fs->inodes, h->nodeid);
+	const struct fuse_write_in *write = body_of(h);
+	void *writer = h->opcode == FUSE_WRITE ? ids_find(&fs->handles, handle_of(h)) : NULL;
 
-	if (writer != NULL) {
-		queue_write_lost(writer); /* the beginning of a line must not become a message */
+	if (writer != NULL && is_for_queue(fs, h)) {
+		/* A part of a line must not become a message. */
+		queue_write_lost(writer, write->size, (off_t)write->offset);
+	} else if (writer != NULL && inode != NULL && inode->ops == &cached_file_ops) {
+		((struct cached_handle *)writer)->failed_writer = h->pid;
 	}
 	answer_error(fs->o.fuse_fd, h->unique, EIO);
 	pending_answered(&fs->pending, h->unique); /* may free `h` */

@@ -17,6 +17,9 @@
  *
  * Reads wait in a list of their description, as several threads may read at once. An interrupt
  * removes a read. Its program may repeat it, so the request for a message stays for a moment.
+ *
+ * The kernel discards the pieces of an asynchronous read that follow a short or failed one
+ * (QUEUE_PIECE_BYTES). So they get no bytes, and do not count as a next read.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -26,6 +29,7 @@
 #include "common/guesses.h"
 #include "include/coordfs/util.h"
 #include "fs/proc/pod.h"
+#include "fs/proc/syscall.h"
 #include "fs/base/status_errno.h"
 #include "fs/base/timeout.h"
 #include "fs/queues/queue.h"
@@ -71,8 +75,12 @@ struct queue_read {
 
 static void serve(struct queue_handle *h);
 
-static void read_free(struct queue_read *r)
+/* `given`: the bytes of its answer. */
+static void read_free(struct queue_read *r, size_t given)
 {
+	const bool is_cut = r->size > QUEUE_PIECE_BYTES && given < r->size;
+
+	r->h->read_piece_off = is_cut ? r->off + (off_t)r->size : 0;
 	timeout_end(r->h->fs, &r->timeout);
 	DL_DELETE(r->h->reads, r);
 	free(r);
@@ -81,13 +89,13 @@ static void read_free(struct queue_read *r)
 static void read_refuse(struct queue_read *r, int answer)
 {
 	(void)fuse_reply_err(r->req, answer); /* a caller that is gone has lost nothing */
-	read_free(r);
+	read_free(r, 0);
 }
 
 static void read_end_of_file(struct queue_read *r)
 {
 	(void)fuse_reply_buf(r->req, NULL, 0); /* the caller may be gone */
-	read_free(r);
+	read_free(r, 0);
 }
 
 /* --- messages asked for --------------------------------------------------------------------- */
@@ -208,7 +216,7 @@ static void give_part(struct queue_handle *h, struct queue_read *r)
 			item_return(h->items); /* nobody has seen it */
 		}
 	}
-	read_free(r);
+	read_free(r, n);
 }
 
 static void give_whole(struct queue_handle *h, struct queue_read *r, const struct core_message *m)
@@ -218,13 +226,14 @@ static void give_whole(struct queue_handle *h, struct queue_read *r, const struc
 		{.iov_base = (void *)(uintptr_t)m->data, .iov_len = m->len}, /* only read */
 		{.iov_base = end, .iov_len = 1},
 	};
+	const size_t given = r->packet ? m->len : m->len + 1;
 
 	h->begun_len = m->len + 1;
 	queue_track_read(h, true); /* as in give_part() */
 	if (fuse_reply_iov(r->req, iov, r->packet ? 1 : 2) != 0) {
 		item_return(h->items); /* nobody has seen it */
 	}
-	read_free(r);
+	read_free(r, given);
 }
 
 static void add_line(struct queue_handle *h, const struct core_message *m, size_t *room)
@@ -524,13 +533,29 @@ static void serve_first(struct queue_handle *h, struct queue_read *r)
 	}
 }
 
+/* Is the first read a piece that the kernel will discard? read(2) has that offset only after a
+ * seek. */
+static bool is_discarded(struct queue_handle *h, const struct queue_read *r)
+{
+	struct task_call call;
+
+	if (r->off == 0 || r->off != h->read_piece_off) {
+		return false;
+	}
+	h->read_piece_off = 0; /* the read may wait, and is not examined again */
+	call = task_call_of((uint32_t)fuse_req_ctx(r->req)->pid);
+	return call.kind != TASK_CALL_READ || call.pos != (uint64_t)r->off;
+}
+
 static void serve(struct queue_handle *h)
 {
 	struct queue_read *r;
 
 	while ((r = h->reads) != NULL) {
 		ASSERT(!queue_pop_has_begun(h) || queue_pop_has(h));
-		if (queue_ack_refuses_read(h)) {
+		if (is_discarded(h, r)) {
+			read_end_of_file(r);
+		} else if (queue_ack_refuses_read(h)) {
 			read_refuse(r, EBUSY);
 		} else if (h->items == NULL) {
 			if (!ask(h, r->wait)) {

@@ -16,6 +16,9 @@
  * A write without a newline pushes nothing, but shells see only its error, and not that of the
  * close (last_line.c). So it waits for room and for a majority as any write does, with a push of
  * no messages. A node that has just committed a push saves that round trip.
+ *
+ * Asynchronous writes, and the pieces of a large one (QUEUE_PIECE_BYTES), do not wait for each
+ * other. One that could begin in a line whose beginning is not in the tail fails with EIO.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -47,7 +50,9 @@ struct queue_push {
 	struct timeout timeout;
 	struct interruption interruption;
 	uint64_t began_ms; /* clock_boot_ms() */
+	size_t size;       /* of the write */
 	size_t taken;      /* bytes of the answer */
+	off_t piece_off;   /* h->write_piece_off as this write has set it */
 	char *rest;        /* owned: the text after its lines */
 	size_t rest_len;
 };
@@ -256,6 +261,9 @@ static void push_done(void *arg, enum status st, uint64_t id)
 		if (p->kind != PUSH_PACKET) {
 			note_written(p->h, p->req, p->kind == PUSH_LINES, p->rest, p->rest_len);
 		}
+		if (p->taken == p->size && p->h->write_piece_off == p->piece_off) {
+			p->h->write_piece_off = 0;
+		}
 		(void)fuse_reply_write(
 			p->req, p->taken); /* committed, even if the caller is gone */
 	} else {
@@ -298,13 +306,16 @@ static void push_overdue(fuse_req_t req, void *data)
 	}
 }
 
-static struct queue_push *push_new(struct queue_handle *h, fuse_req_t req, enum push_kind kind)
+static struct queue_push *push_new(
+	struct queue_handle *h, fuse_req_t req, enum push_kind kind, size_t size)
 {
 	struct queue_push *p = xcalloc(1, sizeof(*p));
 
 	p->h = h;
 	p->kind = kind;
 	p->req = req;
+	p->size = size;
+	p->piece_off = h->write_piece_off;
 	DL_APPEND(h->pushes, p);
 	interruption_begin(h->fs, req, &p->interruption, push_interrupted);
 	timeout_begin(h->fs, &p->timeout, p->req, push_overdue, p);
@@ -335,7 +346,7 @@ static void write_packet(
 		(void)fuse_reply_err(req, EFBIG); /* nothing was pushed */
 		return;
 	}
-	p = push_new(h, req, PUSH_PACKET);
+	p = push_new(h, req, PUSH_PACKET, size);
 	p->taken = size;
 	push_ask(p, &message, 1, (flags & O_NONBLOCK) == 0);
 }
@@ -345,7 +356,7 @@ static void write_lines(struct queue_handle *h, fuse_req_t req, const struct bat
 {
 	const char *rest = data + b->taken;
 	size_t rest_len = size - b->taken;
-	struct queue_push *p = push_new(h, req, PUSH_LINES);
+	struct queue_push *p = push_new(h, req, PUSH_LINES, size);
 
 	p->taken = b->taken;
 	if (rest_len > 0 && memchr(rest, '\n', rest_len) == NULL && core_push_fits(1, rest_len)) {
@@ -366,12 +377,13 @@ static void write_half(
 		(void)fuse_reply_err(req, EAGAIN); /* nothing was taken */
 		return;
 	}
-	if (!full && clock_boot_ms() < h->fs->queue_state->trusted_until_ms) {
+	/* A push under way would empty the tail. */
+	if (!full && h->pushes == NULL && clock_boot_ms() < h->fs->queue_state->trusted_until_ms) {
 		note_written(h, req, false, data, size);
 		(void)fuse_reply_write(req, size); /* the caller may be gone */
 		return;
 	}
-	p = push_new(h, req, PUSH_NOTHING);
+	p = push_new(h, req, PUSH_NOTHING, size);
 	p->taken = size;
 	p->rest_len = size;
 	p->rest = xmemdup(data, size);
@@ -400,6 +412,35 @@ static void write_text(
 	}
 }
 
+static void expect_piece(struct queue_handle *h, size_t size, off_t off)
+{
+	h->write_piece_off = size > QUEUE_PIECE_BYTES ? off + (off_t)size : 0;
+}
+
+/* Is a write under way that begins or ends within a line, or is short? Another one then is
+ * asynchronous, as the kernel makes write(2) wait. Each write has passed this check, so only the
+ * newest can be such a one. */
+static bool is_within_line(const struct queue_handle *h)
+{
+	const struct queue_push *p = h->pushes != NULL ? h->pushes->prev : NULL;
+
+	return p != NULL && p->kind != PUSH_PACKET &&
+	       (h->tail.len > 0 || p->rest_len > 0 || p->taken < p->size);
+}
+
+/* The write under way becomes short, or its last line would stay as half a job. */
+static void refuse_piece(struct queue_handle *h, fuse_req_t req, off_t end)
+{
+	if (h->pushes != NULL) {
+		struct queue_push *p = h->pushes->prev;
+
+		p->taken -= p->rest_len;
+		p->rest_len = 0;
+	}
+	h->write_piece_off = end;
+	(void)fuse_reply_err(req, EIO); /* nothing was taken */
+}
+
 void queue_write(struct fs *fs, fuse_req_t req, struct inode *inode, const char *data, size_t size,
 	off_t off, struct fuse_file_info *fi)
 {
@@ -407,6 +448,11 @@ void queue_write(struct fs *fs, fuse_req_t req, struct inode *inode, const char 
 	struct tail_event e = {.kind = TAIL_WRITE, .data = data, .size = size};
 	struct tail_action action;
 
+	if (is_within_line(h) || (off != 0 && off == h->write_piece_off)) {
+		refuse_piece(h, req, off + (off_t)size);
+		return;
+	}
+	expect_piece(h, size, off); /* until all of it is taken */
 	if (queue_is_packet(h, fi->flags)) {
 		write_packet(h, req, data, size, fi->flags);
 		return;
@@ -422,6 +468,9 @@ void queue_write(struct fs *fs, fuse_req_t req, struct inode *inode, const char 
 		(void)fuse_reply_err(req, EFBIG); /* nothing was taken */
 	} else if (action.kind == TAIL_SKIP) {
 		guess_count(GUESS_LINE_CONTINUES);
+		if (action.len == size) {
+			h->write_piece_off = 0;
+		}
 		(void)fuse_reply_write(req, action.len); /* the caller may be gone */
 	} else if (h->stopped ||
 		   (fs->queue_state->stop.done != NULL && size > 0 && data[size - 1] != '\n')) {
@@ -433,8 +482,9 @@ void queue_write(struct fs *fs, fuse_req_t req, struct inode *inode, const char 
 	}
 }
 
-void queue_write_lost(struct queue_handle *h)
+void queue_write_lost(struct queue_handle *h, size_t size, off_t off)
 {
+	expect_piece(h, size, off);
 	(void)queue_tail_step(h, &(struct tail_event){.kind = TAIL_WRITE_LOST}); /* no action */
 }
 

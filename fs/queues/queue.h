@@ -51,6 +51,10 @@
  * commit. It must be above the time of a push. */
 #define QUEUE_TRUST_MS 100
 #define QUEUE_WARN_EVERY_MS 60000 /* for a warning that each job would repeat; arbitrary */
+/* The kernel splits a call into requests of 256 pages. For io_uring and Linux AIO, it sends them
+ * all, whatever the answer to the first is. A request above this size may be followed by such a
+ * piece: the margin to 1 MiB is for buffers that do not fill their pages. */
+#define QUEUE_PIECE_BYTES CORE_MESSAGE_MAX
 
 enum queue_view {
 	QUEUE_FILE,
@@ -168,6 +172,7 @@ struct queue_handle {
 	struct queue_closer first_writer;
 	struct queue_push *pushes; /* utlist; under way in the core */
 	bool stopped;              /* a write was refused because coordd stops */
+	off_t write_piece_off; /* a write here would follow bytes that were not taken; 0: none */
 
 	/* pop.c */
 	bool drains;              /* an empty queue is the end of the file */
@@ -183,6 +188,7 @@ struct queue_handle {
 	off_t begun_off;      /* file offset at which the first message begins */
 	size_t begun_len;     /* with its newline */
 	off_t read_off;       /* file offset of the last read */
+	off_t read_piece_off; /* the end of the last request, if it was large and got less; or 0 */
 	bool written;         /* a write(2) has moved the file offset since */
 	size_t pace;          /* number of messages to ask for; grows with a fast reader */
 	unsigned in_vain;     /* times in a row that no message came ahead */
@@ -339,7 +345,7 @@ bool queue_handle_peeks(const struct queue_handle *h);
 void queue_write(struct fs *fs, fuse_req_t req, struct inode *inode, const char *data, size_t size,
 	off_t off, struct fuse_file_info *fi);
 /* A write of the predecessor has failed, and may have continued the tail. */
-void queue_write_lost(struct queue_handle *h);
+void queue_write_lost(struct queue_handle *h, size_t size, off_t off);
 /* Is a write under way that ends without a newline? */
 bool queue_push_leaves_text(const struct queue_handle *h);
 void queue_push_close(struct queue_handle *h);

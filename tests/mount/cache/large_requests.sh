@@ -55,4 +55,33 @@ a_queue_gives_back_all_lines() {
 	PYTHON
 }
 
-run_cases one_read_gives_a_whole_value a_mapping_shows_a_whole_value sendfile_copies_a_whole_value a_queue_gives_back_all_lines
+# Runs the function of async_calls.py that has the name of the case.
+by_aio() {
+	local status=0
+
+	timeout $((60 * SLOW)) python3 -B "$SOURCE/tests/mount/cache/async_calls.py" "$(mnt 1)" "$(mnt 2)" "${FUNCNAME[1]}" || status=$?
+	[ "$status" != 77 ] || skip "the kernel refuses Linux AIO"
+	return "$status"
+}
+
+# Checks V4.
+a_failed_asynchronous_write_keeps_what_others_have_appended() {
+	[ "$(id -u)" = 0 ] || skip "only root can always read the system call of another process"
+	by_aio
+}
+
+ftruncate_works_after_a_failed_write() { by_aio; }
+
+# Checks J1.
+a_large_asynchronous_read_takes_one_job() { by_aio; }
+
+a_large_asynchronous_write_pushes_only_whole_jobs() { by_aio; }
+
+no_piece_of_too_large_a_packet_is_pushed() { by_aio; }
+
+run_cases one_read_gives_a_whole_value a_mapping_shows_a_whole_value sendfile_copies_a_whole_value a_queue_gives_back_all_lines \
+	a_failed_asynchronous_write_keeps_what_others_have_appended \
+	ftruncate_works_after_a_failed_write \
+	a_large_asynchronous_read_takes_one_job \
+	a_large_asynchronous_write_pushes_only_whole_jobs \
+	no_piece_of_too_large_a_packet_is_pushed
