@@ -252,6 +252,10 @@ static char *socket_of_mount(const char *given, bool may_lack)
 	if (path[0] == '\0' && may_lack) {
 		return NULL;
 	}
+	if (path[0] == '\0' && access("/proc/self/mounts", F_OK) < 0) {
+		ctl_fail(CTL_FAILED, "/proc is not mounted, so the node of %s cannot be found",
+			given);
+	}
 	if (path[0] == '\0') {
 		ctl_fail(CTL_FAILED,
 			"no tree is mounted at %s: 'findmnt -t fuse.coordfs' lists the mount "

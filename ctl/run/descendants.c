@@ -12,14 +12,16 @@
 #include <unistd.h>
 
 #include "include/coordfs/util.h"
+#include "common/format.h"
 #include "common/proc_stat.h"
 
 #define PIDS_IN_A_TICK 16384 /* half of the usual smallest pid_max; no machine forks so fast */
 
 struct process_list {
 	struct proc_stat *all; /* owned */
-	size_t n;
-	bool by_group; /* signal whole process groups where possible */
+	size_t n, room;
+	bool has_own_pids; /* system calls take the numbers of /proc */
+	bool by_group;     /* signal whole process groups where possible */
 };
 
 /* --- reading /proc --------------------------------------------------------------------- */
@@ -59,21 +61,84 @@ static void read_all(struct process_list *list)
 {
 	DIR *proc = opendir("/proc");
 	const struct dirent *entry;
-	size_t room = 0;
 
 	if (proc == NULL) {
 		return;
 	}
 	while ((entry = readdir(proc)) != NULL) {
-		if (list->n == room) {
-			room = 2 * room + 64;
-			list->all = xrealloc(list->all, room * sizeof *list->all);
-		}
+		GROW(list->all, list->room, list->n + 1);
 		if (entry->d_name[0] >= '1' && entry->d_name[0] <= '9') {
 			list->n += read_stat(dirfd(proc), entry->d_name, &list->all[list->n]);
 		}
 	}
 	(void)closedir(proc); /* only read from */
+}
+
+/* --- hidden processes ------------------------------------------------------------------ */
+
+/* With hidepid, /proc hides a process of the same user that is not dumpable, such as ssh-agent. But
+ * it is named among the children of its parent. Such a process has no state here, and may ignore
+ * any signal. */
+static bool is_hidden(const struct proc_stat *p)
+{
+	return p->state == 0;
+}
+
+/* false: /proc shows the child, or it is gone. */
+static bool read_hidden(pid_t child, struct proc_stat *ret_process)
+{
+	pid_t group;
+
+	if (read_stat(AT_FDCWD, FORMAT(32, "/proc/%d", child), ret_process) ||
+		(group = getpgid(child)) < 0) {
+		return false;
+	}
+	*ret_process = (struct proc_stat){
+		.task.pid = (uint32_t)child, .group = (uint32_t)group, .ignored = UINT64_MAX};
+	return true;
+}
+
+static size_t take_hidden_of_thread(struct process_list *list, size_t found, const char *path)
+{
+	FILE *children = fopen(path, "re");
+	struct proc_stat p;
+	pid_t child;
+
+	if (children == NULL) {
+		return found;
+	}
+	while (fscanf(children, "%d", &child) == 1) {
+		if (read_hidden(child, &p)) {
+			GROW(list->all, list->room, list->n + 1);
+			list->all[list->n] = p;
+			list->all[list->n++] = list->all[found];
+			list->all[found++] = p;
+		}
+	}
+	(void)fclose(children); /* only read from */
+	return found;
+}
+
+/* Put the hidden children of `parent` behind the first `found` processes. Returns the new number.
+ * The hidden children of a hidden process are found when it has ended, and they are ours. */
+static size_t take_hidden(struct process_list *list, size_t found, pid_t parent)
+{
+	DIR *threads = opendir(FORMAT(32, "/proc/%d/task", parent));
+	const struct dirent *entry;
+
+	if (threads == NULL) {
+		return found;
+	}
+	while ((entry = readdir(threads)) != NULL) {
+		const int tid = atoi(entry->d_name);
+
+		if (tid != 0) {
+			found = take_hidden_of_thread(
+				list, found, FORMAT(64, "/proc/%d/task/%d/children", parent, tid));
+		}
+	}
+	(void)closedir(threads); /* only read from */
+	return found;
 }
 
 /* --- choosing -------------------------------------------------------------------------- */
@@ -102,7 +167,7 @@ static size_t take_children(
 			list->all[found++] = p;
 		}
 	}
-	return found;
+	return list->has_own_pids ? take_hidden(list, found, parent) : found;
 }
 
 static bool is_meant(const struct proc_stat *p, const struct descendants *which)
@@ -120,6 +185,7 @@ struct process_list *descendants_find(const struct descendants *which)
 	if (self == 0) {
 		return list;
 	}
+	list->has_own_pids = self == getpid();
 	read_all(list);
 	found = take_children(list, 0, self, which->since);
 	for (size_t i = 0; i < found; i++) {
@@ -132,7 +198,7 @@ struct process_list *descendants_find(const struct descendants *which)
 			list->all[list->n++] = list->all[i];
 		}
 	}
-	list->by_group = self == getpid() && which->ignoring == 0;
+	list->by_group = list->has_own_pids && which->ignoring == 0;
 	return list;
 }
 
@@ -152,13 +218,17 @@ void descendants_free(struct process_list *list)
 /* --- signalling ------------------------------------------------------------------------ */
 
 /* The descriptor of /proc/PID stays with its process, so the signal cannot reach another one that
- * has got the number since. */
+ * has got the number since. For a hidden process, the number has to do. */
 static void signal_one(const struct proc_stat *p, int sig)
 {
 	struct proc_stat now;
 	char path[32];
 	int dir;
 
+	if (is_hidden(p)) {
+		(void)kill((pid_t)p->task.pid, sig); /* it may have just ended */
+		return;
+	}
 	(void)snprintf(path, sizeof path, "/proc/%u", p->task.pid);
 	dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (dir < 0) {

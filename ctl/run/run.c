@@ -286,12 +286,24 @@ static struct run_end refrain(const struct run *run)
 	return end;
 }
 
+static void warn_without_proc(void)
+{
+	static bool has_looked;
+
+	if (!has_looked && process_self().pid == 0) {
+		(void)fprintf(stderr, "coordctl: /proc is not mounted, so processes that leave the "
+				      "command's process group cannot be stopped\n");
+	}
+	has_looked = true;
+}
+
 struct run_end run_command(const struct run *run)
 {
 	struct keeper_setup s = {.run = run, .job = {run->input, .lease.changed = -1}};
 	const struct run_hold *hold = run->hold;
 	struct run_end end;
 
+	warn_without_proc();
 	signals_defer();
 	if (run->series != NULL) {
 		ready_witness(run->series);

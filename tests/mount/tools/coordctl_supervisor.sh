@@ -201,6 +201,14 @@ as_pid_1_it_reaps_and_ends_on_a_signal() {
 	expect_status 143 wait $!
 }
 
+the_lack_of_proc_is_named() {
+	local -a blind=(unshare -m sh -c 'mount -t tmpfs none /proc && exec "$@"' -)
+	"${blind[@]}" true || skip "no mount namespaces"
+	in_new_dir
+	"${blind[@]}" coordctl lock run blind true 2>said
+	grep '/proc is not mounted, so processes that leave' said
+}
+
 a_clean_stop_waits_for_all() {
 	begin clean
 	next clean &
@@ -319,5 +327,6 @@ run_cases \
 	a_break_waits_for_all \
 	a_break_knows_the_slots_of_a_counting_lock \
 	as_pid_1_it_reaps_and_ends_on_a_signal \
+	the_lack_of_proc_is_named \
 	a_clean_stop_waits_for_all \
 	a_node_that_hangs_leaves_no_process

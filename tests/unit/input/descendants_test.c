@@ -1,15 +1,24 @@
 /*
- * descendants_test.c - which children count as younger than a keeper, also when pids wrap.
+ * descendants_test.c - which children count as younger than a keeper, and hidden ones.
  */
+#include <grp.h>
+#include <sched.h>
 #include <setjmp.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <sys/mount.h>
+#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <cmocka.h>
 
 #include "ctl/run/descendants.h"
+#include "tests/unit/needs.h"
+
+#define NOBODY 65534
+#define NO_HIDEPID 77 /* an exit status */
 
 static struct process_id child;
 static int alive[2]; /* the child ends when this pipe is closed */
@@ -70,11 +79,58 @@ static void pids_may_wrap_within_a_tick(void **state)
 	}
 }
 
+/* Returns an exit status. The child lives until it is killed, or until this process ends. */
+static int kill_hidden_child(void)
+{
+	struct process_list *list;
+	int link[2];
+	char byte;
+	pid_t pid;
+
+	if (unshare(CLONE_NEWNS) < 0 || mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) < 0 ||
+		mount("proc", "/proc", "proc", 0, "hidepid=invisible") < 0 || setgid(NOBODY) < 0 ||
+		setuid(NOBODY) < 0) {
+		return NO_HIDEPID;
+	}
+	(void)prctl(PR_SET_DUMPABLE, 0); /* the child inherits this */
+	if (pipe(link) < 0 || (pid = fork()) < 0) {
+		return 1;
+	}
+	if (pid == 0) {
+		(void)close(link[1]);
+		_exit((int)read(link[0], &byte, 1));
+	}
+	list = descendants_find(&(struct descendants){0});
+	if (descendants_count(list) != 1) {
+		return 2;
+	}
+	descendants_signal(list, SIGKILL);
+	descendants_free(list);
+	return waitpid(pid, NULL, 0) == pid ? 0 : 3;
+}
+
+static void a_child_that_hidepid_hides_is_signalled(void **state)
+{
+	int status;
+	pid_t pid;
+
+	need_file("/proc/thread-self/children");
+	pid = fork();
+	if (pid == 0) {
+		(void)setgroups(0, NULL); /* the group 0 sees all processes */
+		_exit(kill_hidden_child());
+	}
+	assert_int_equal(waitpid(pid, &status, 0), pid);
+	need(WEXITSTATUS(status) != NO_HIDEPID, "a /proc with hidepid, and another user");
+	assert_int_equal(status, 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_order_of_pids_counts_within_a_tick),
 		cmocka_unit_test(pids_may_wrap_within_a_tick),
+		cmocka_unit_test(a_child_that_hidepid_hides_is_signalled),
 	};
 
 	return cmocka_run_group_tests(tests, start_child, end_child);
