@@ -9,6 +9,7 @@
 #include "common/guesses.h"
 #include "include/coordfs/util.h"
 #include "fs/cache/cache.h"
+#include "fs/proc/procfs.h"
 
 /* How a descriptor is related to the caller, the closest first. */
 enum relation {
@@ -17,23 +18,34 @@ enum relation {
 	FOREIGN,
 };
 
+static bool is_opener_unknown(const struct cached_handle *h, uint32_t opened_by)
+{
+	struct core_task opener;
+
+	return task_of_since(opened_by, h->opened_at, &opener) ? opener.start == 0
+							       : !proc_shows(opened_by);
+}
+
+/* Compares pids, which are also known if a look fails. Otherwise a condition could be accepted, and
+ * be set on no descriptor of the caller. */
 static enum relation relation_of(const struct cached_handle *h, uint32_t tid)
 {
 	const uint32_t opened_by = h->writer_pid != 0 ? h->writer_pid : h->opener_tid;
-	struct core_task opener, caller;
+	struct task_ancestry caller;
+	uint32_t opener;
 
 	if (!h->writes) {
 		return FOREIGN;
 	}
-	if (tid == 0 || tid == h->opener_tid || !task_of_since(opened_by, h->opened_at, &opener) ||
-		opener.start == 0) {
+	if (tid == 0 || tid == h->opener_tid || is_opener_unknown(h, opened_by)) {
 		return OWN;
 	}
-	task_of(tid, &caller);
-	if (caller.start == 0 || task_same(&caller, &opener)) {
+	opener = task_process(opened_by);
+	if (task_process(tid) == opener || task_is_hidden(tid)) {
 		return OWN;
 	}
-	return task_descends(tid, &opener, &opener) ? INHERITED : FOREIGN;
+	task_ancestry_of(tid, &caller);
+	return task_ancestry_includes(&caller, opener) ? INHERITED : FOREIGN;
 }
 
 static void note_handle(struct fs *fs, struct cached_handle *h)
