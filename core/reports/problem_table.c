@@ -332,8 +332,8 @@ static const struct problem_row rows[PROBLEMS_] = {
 		SEEN_BY_MACHINE, "CoordfsCoorddHung", "0s",
 		"coordd hung where SIGKILL did not end it, and the machine has lost its locks",
 		"look for supervisor.stuck in its log. If it waited for a disk, check that disk. "
-		"If "
-		"it was looking at a program, that is a bug: report it with the file of "
+		"If a debugger is attached to it, quit the debugger. "
+		"If it was looking at a program, that is a bug: report it with the file of "
 		"`coordctl debug`",
 		.cause = "within `--worry-after`, a killed coordd had not ended when its lease was "
 			 "over",

@@ -591,8 +591,9 @@ const struct log_row log_rows[] = {
 		"coordd hung and was killed, but had not ended when its lease was over. wchan= is "
 		"the function of the kernel in which it waited, and looked_at= and command= name "
 		"the program at which it was looking. The next coordd starts after its end",
-		"do what next= says. If coordd still does not end, free the disk or the file "
-		"system for which it waits",
+		"do what next= says. If coordd still does not end, quit any debugger that is "
+		"attached "
+		"to it, or free the disk or the file system for which it waits",
 		.see = "internals/takeover.md#the-last-resort"},
 	{"wal.failed", "error",
 		"a write or a sync of the log has failed: text= says why. coordd stops, so that it "

@@ -377,7 +377,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: coordd hung where SIGKILL did not end it, and the machine has lost its locks"
-          description: "Next step: look for supervisor.stuck in its log. If it waited for a disk, check that disk. If it was looking at a program, that is a bug: report it with the file of `coordctl debug`."
+          description: "Next step: look for supervisor.stuck in its log. If it waited for a disk, check that disk. If a debugger is attached to it, quit the debugger. If it was looking at a program, that is a bug: report it with the file of `coordctl debug`."
       - alert: CoordfsNoDescriptors
         expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="no_descriptors"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
           or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="no_descriptors"}, "node", "$1", "exported_node", "(.+)"))
