@@ -33,7 +33,7 @@ static bool has_other_children(uint32_t pid, uint32_t but)
 	while (*at != '\0') {
 		uint32_t child = (uint32_t)strtoul(at, &at, 10);
 
-		if (child != but && proc_read_stat(child, &st) && !proc_is_dead(&st)) {
+		if (child != but && proc_read_stat(child, &st) && !proc_is_over(&st)) {
 			return true;
 		}
 		at += strspn(at, " ");

@@ -57,10 +57,9 @@ static unsigned long long number_after(const char *status, const char *field, in
 static bool read_identity(uint32_t pid, struct identity *ret_identity)
 {
 	static const char name[] = "Name:\t" KEEPER_NAME "\n";
-	char status[8192];
+	char status[PROC_STATUS_BYTES];
 
-	if (proc_read(pid, "status", status, sizeof status) <= 0 ||
-		strstr(status, "\nUid:") == NULL) {
+	if (proc_read_status(pid, status) <= 0 || strstr(status, "\nUid:") == NULL) {
 		return false;
 	}
 	*ret_identity = (struct identity){
@@ -164,16 +163,24 @@ static size_t kill_below(uint32_t keeper, uint32_t uid)
 	return n;
 }
 
-size_t command_kill(uint32_t pid, uint32_t uid, uint64_t seen_ms)
+/* Is it known that the process of `seen_ms` has ended? If the look fails, its user and the name of
+ * its keeper have to identify it: they can be read without an inspector. */
+static bool is_gone(uint32_t pid, uint64_t seen_ms)
 {
 	const uint64_t seen_ticks = (seen_ms + 1) * (uint64_t)sysconf(_SC_CLK_TCK) / 1000;
-	struct children list = {0};
 	struct core_task task;
+
+	return task_of_since(pid, seen_ticks, &task) && task.pid != pid;
+}
+
+size_t command_kill(uint32_t pid, uint32_t uid, uint64_t seen_ms)
+{
+	struct children list = {0};
 	struct identity is;
 	size_t n = 0;
 
-	if (!task_proc_is_own() || !task_of_since(pid, seen_ticks, &task) || task.pid != pid ||
-		!read_identity(pid, &is) || is.effective_uid != uid) {
+	if (!task_proc_is_own() || is_gone(pid, seen_ms) || !read_identity(pid, &is) ||
+		is.effective_uid != uid) {
 		return 0;
 	}
 	if (is.is_keeper) {

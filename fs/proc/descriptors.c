@@ -14,7 +14,7 @@
 
 #include "common/files.h"
 #include "common/format.h"
-#include "fs/proc/procfs.h"
+#include "fs/proc/proc.h"
 #include "fs/proc/timed_call.h"
 
 #define TIMEOUTS_MAX 8 /* of a search in one process; arbitrary */
@@ -93,8 +93,9 @@ static bool add_file(struct walk *w, int infos, const char *fd)
 static void look_at_descriptors(void *arg)
 {
 	struct walk *w = arg;
-	CLEANUP(closep) const int infos = proc_open(w->pid, "fdinfo", O_RDONLY);
-	CLEANUP(closep) const int links = w->by_fdinfo ? -1 : proc_open(w->pid, "fd", O_RDONLY);
+	const uint32_t tid = proc_live_thread(w->pid);
+	CLEANUP(closep) const int infos = proc_open(tid, "fdinfo", O_RDONLY);
+	CLEANUP(closep) const int links = w->by_fdinfo ? -1 : proc_open(tid, "fd", O_RDONLY);
 	struct proc_dir dir = {.fd = w->by_fdinfo ? infos : links};
 	const char *fd;
 

@@ -113,6 +113,16 @@ void exits_read(struct exits *e)
 	}
 }
 
+#define PF_IO_WORKER 0x10 /* from include/linux/sched.h */
+
+/* The threads of an io_uring always end with the status 0. True also if that is unknown. */
+static bool may_be_io_thread(uint32_t tid)
+{
+	struct proc_stat st;
+
+	return !proc_read_stat(tid, &st) || (st.flags & PF_IO_WORKER) != 0;
+}
+
 /* Call this before the watch is in its bucket: waiting events may be those of an earlier process
  * with the same pid. */
 static void expect_events(struct exit_watch *w, uint32_t tid)
@@ -122,7 +132,8 @@ static void expect_events(struct exit_watch *w, uint32_t tid)
 	read_events(e);
 	e->subscribed = e->subscribed || connector_subscribe(e->connector);
 	w->gets_events = e->subscribed;
-	w->last_tid = tid != w->pid && proc_state(w->pid) == 'Z' ? tid : w->pid;
+	w->last_tid =
+		tid != w->pid && proc_state(w->pid) == 'Z' && !may_be_io_thread(tid) ? tid : w->pid;
 }
 
 /* --- /proc ---------------------------------------------------------------------------------- */
@@ -132,7 +143,7 @@ static enum task_end end_in_proc(const struct exit_watch *w)
 {
 	enum task_end end = TASK_GOES_ON;
 
-	if (!proc_read_end(w->pid, "stat", &end)) {
+	if (!proc_read_end(w->pid, &end)) {
 		/* The process is in an execve(2), or this machine is busy. */
 		return proc_has_ended(w->pidfd) ? TASK_ENDS : TASK_GOES_ON;
 	}

@@ -95,7 +95,7 @@ static void look_shares(void *arg)
 
 	for (int i = 0; i < TASK_ANCESTORS_MAX && !s->found && pid != 0 && proc_read_stat(pid, &st);
 		i++) {
-		s->found = has_path(pid, s->end);
+		s->found = has_path(proc_live_thread(pid), s->end);
 		pid = st.ppid;
 	}
 }
@@ -134,7 +134,7 @@ static void take_line(struct mount_look *m, const char *line)
 static void look_at_mounts(void *arg)
 {
 	struct mount_look *m = arg;
-	CLEANUP(closep) const int fd = proc_open(m->tid, "mountinfo", O_RDONLY);
+	CLEANUP(closep) const int fd = proc_open(proc_live_thread(m->tid), "mountinfo", O_RDONLY);
 	char text[4096], line[64]; /* its beginning */
 	size_t line_len = 0;
 	ssize_t len;

@@ -58,7 +58,7 @@ static void look_at_batch(void *arg)
 	size_t n_descriptors = 0;
 
 	for (size_t i = 0; i < f->n && n_descriptors < BATCH_DESCRIPTORS; i++) {
-		f->may_have[i] = may_have(f, f->pids[i], &n_descriptors);
+		f->may_have[i] = may_have(f, proc_live_thread(f->pids[i]), &n_descriptors);
 		__atomic_store_n(&f->n_done, i + 1, __ATOMIC_RELEASE);
 	}
 }

@@ -15,8 +15,6 @@
 #include "fs/proc/proc.h"
 #include "fs/proc/timed_call.h"
 
-#define STATUS_BYTES 4096
-
 static const struct {
 	long number;
 	enum killed_call call;
@@ -75,11 +73,11 @@ static const struct {
 static bool read_sleeps(uint32_t tid, uint64_t *ret_sleeps)
 {
 	static const char field[] = "\nvoluntary_ctxt_switches:";
-	char text[STATUS_BYTES];
+	char text[PROC_STATUS_BYTES];
 	const char *at;
 
-	if (proc_read(tid, "status", text, sizeof(text)) <= 0 ||
-		strstr(text, "\nState:\tD") == NULL || (at = strstr(text, field)) == NULL) {
+	if (proc_read_status(tid, text) <= 0 || strstr(text, "\nState:\tD") == NULL ||
+		(at = strstr(text, field)) == NULL) {
 		return false;
 	}
 	*ret_sleeps = strtoull(at + strlen(field), NULL, 10);
@@ -121,10 +119,9 @@ static bool waits_to_close(uint32_t tid)
 /* A thread that exits has no memory any more, and still shows its last call. */
 static bool is_exiting(uint32_t tid)
 {
-	char text[STATUS_BYTES];
+	char text[PROC_STATUS_BYTES];
 
-	return proc_read(tid, "status", text, sizeof(text)) <= 0 ||
-	       strstr(text, "\nVmSize:") == NULL;
+	return proc_read_status(tid, text) <= 0 || strstr(text, "\nVmSize:") == NULL;
 }
 
 /* false: the thread is in another call, or in an unknown one. */
@@ -177,9 +174,9 @@ static void read_threads(struct killed_process *p)
  * first thread is a zombie while the others end. */
 static bool is_killed_and_asleep(uint32_t pid)
 {
-	char text[STATUS_BYTES];
+	char text[PROC_STATUS_BYTES];
 
-	if (proc_read(pid, "status", text, sizeof(text)) <= 0 ||
+	if (proc_read_status(pid, text) <= 0 ||
 		(strstr(text, "\nState:\tD") == NULL &&
 			(strstr(text, "\nState:\tZ") == NULL || strstr(text, "\nThreads:\t1\n")))) {
 		return false;

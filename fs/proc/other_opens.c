@@ -29,7 +29,8 @@ static void look_same(void *arg)
 {
 	struct comparison *c = arg;
 
-	c->same = proc_is_same_open(c->a.pid, c->a.fd, c->b.pid, c->b.fd);
+	c->same = proc_is_same_open(
+		proc_live_thread(c->a.pid), c->a.fd, proc_live_thread(c->b.pid), c->b.fd);
 }
 
 /* kcmp(2) waits for a process that closes files in execve(2). False also if unknown. */

@@ -31,6 +31,13 @@ void proc_set_closer(uint32_t tid)
 	closer = tid;
 }
 
+void proc_note_exit(uint32_t tid)
+{
+	if (tid == closer) {
+		caller = tid;
+	}
+}
+
 void proc_note_looks_in(uint32_t *word)
 {
 	looked_at = word;
@@ -96,23 +103,51 @@ static bool cannot_wait(uint32_t id, const char *file)
 	       (id == caller || id == (uint32_t)getpid());
 }
 
-/* As file_read(). But a long list, such as `children`, gives only a page at a time. */
-static ssize_t read_whole(const char *path, char *text, size_t size)
+struct source {
+	char path[PATH_BYTES];
+	size_t size; /* of the buffer */
+	bool skips_groups;
+};
+
+/* Removes the groups from the beginning of a status file. Returns the new length. */
+static size_t remove_groups(char *text, size_t len)
 {
-	CLEANUP(closep) const int fd = open(path, O_RDONLY | O_CLOEXEC);
+	static const char field[] = "\nGroups:";
+	char *list = memmem(text, len, field, strlen(field));
+	const char *rest;
+	size_t kept;
+
+	if (list == NULL) {
+		return len;
+	}
+	list += strlen(field);
+	kept = (size_t)(list - text);
+	rest = memchr(list, '\n', len - kept);
+	if (rest == NULL) {
+		return kept;
+	}
+	memmove(list, rest, len - (size_t)(rest - text));
+	return len - (size_t)(rest - list);
+}
+
+/* As file_read(). But a long list, such as `children`, gives only a page at a time. */
+static ssize_t read_whole(const struct source *from, char *text)
+{
+	CLEANUP(closep) const int fd = open(from->path, O_RDONLY | O_CLOEXEC);
+	const size_t size = from->size;
 	ssize_t n = fd < 0 ? -1 : 1;
 	size_t len = 0;
 
 	while (n > 0 && len < size - 1 && (n = read(fd, text + len, size - 1 - len)) > 0) {
 		len += (size_t)n;
+		len = from->skips_groups ? remove_groups(text, len) : len;
 	}
 	text[len] = '\0';
 	return len == 0 && n < 0 ? -1 : (ssize_t)len;
 }
 
 struct read_look {
-	char path[PATH_BYTES];
-	size_t size; /* of `text` */
+	struct source from;
 	ssize_t len;
 	int error;
 	char text[TIMED_CALL_BYTES - 2 * PATH_BYTES];
@@ -122,17 +157,17 @@ static void look_at_file(void *arg)
 {
 	struct read_look *r = arg;
 
-	r->len = read_whole(r->path, r->text, r->size);
+	r->len = read_whole(&r->from, r->text);
 	r->error = errno;
 }
 
-static __attribute__((noinline)) ssize_t read_timed(const char *path, char *buf, size_t size)
+static __attribute__((noinline)) ssize_t read_timed(const struct source *from, char *buf)
 {
 	struct read_look r; /* large, and mostly unused */
 
-	(void)snprintf(r.path, sizeof(r.path), "%s", path); /* fits */
-	r.size = MIN(size, sizeof(r.text));
-	if (!timed_call(look_at_file, &r, offsetof(struct read_look, text) + r.size)) {
+	r.from = *from;
+	r.from.size = MIN(from->size, sizeof(r.text));
+	if (!timed_call(look_at_file, &r, offsetof(struct read_look, text) + r.from.size)) {
 		buf[0] = '\0';
 		errno = ETIMEDOUT;
 		return -1;
@@ -142,37 +177,48 @@ static __attribute__((noinline)) ssize_t read_timed(const char *path, char *buf,
 	return r.len;
 }
 
-static ssize_t read_directly(uint32_t id, const char *path, char *buf, size_t size)
+static ssize_t read_directly(uint32_t id, const struct source *from, char *buf)
 {
 	ssize_t len;
 
 	note_look(id);
-	len = read_whole(path, buf, size);
+	len = read_whole(from, buf);
 	note_look(0);
 	return len;
 }
 
-ssize_t proc_read(uint32_t id, const char *file, char *buf, size_t size)
+static ssize_t read_file(uint32_t id, const char *file, char *buf, size_t size, bool skips_groups)
 {
-	const char *path = PROC_PATH(id, file);
+	struct source from = {.size = size, .skips_groups = skips_groups};
 	ssize_t len;
 
+	(void)snprintf(from.path, sizeof(from.path), "%s", PROC_PATH(id, file)); /* fits */
 	errno = 0; /* for an empty file */
 	if (timed_call_is_inside()) {
-		return read_whole(path, buf, size);
+		return read_whole(&from, buf);
 	}
 	if (cannot_wait(id, file)) {
-		len = read_directly(id, path, buf, size);
+		len = read_directly(id, &from, buf);
 		/* The notifier reads its own files, and must not use the inspector. */
 		return len < 0 && errno == EMFILE && id != (uint32_t)getpid()
-			       ? read_timed(path, buf, size)
+			       ? read_timed(&from, buf)
 			       : len;
 	}
-	len = read_timed(path, buf, size);
+	len = read_timed(&from, buf);
 	/* If the inspector hangs in the last release of that memory, this thread cannot. */
 	return len < 0 && errno == ETIMEDOUT && borrows_only_memory(file)
-		       ? read_directly(id, path, buf, size)
+		       ? read_directly(id, &from, buf)
 		       : len;
+}
+
+ssize_t proc_read(uint32_t id, const char *file, char *buf, size_t size)
+{
+	return read_file(id, file, buf, size, false);
+}
+
+ssize_t proc_read_status(uint32_t id, char buf[PROC_STATUS_BYTES])
+{
+	return read_file(id, "status", buf, PROC_STATUS_BYTES, true);
 }
 
 /* --- directories ------------------------------------------------------------------------------ */

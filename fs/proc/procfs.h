@@ -31,6 +31,12 @@
 /* Reads the beginning of /proc/ID/FILE as a string, and returns its length. -1: it cannot be read,
  * and proc_is_unknown() tells why. */
 ssize_t proc_read(uint32_t id, const char *file, char *buf, size_t size);
+
+#define PROC_STATUS_BYTES 4096u /* also for the masks of thousands of processors */
+
+/* proc_read() of `status`, but the line "Groups:" is left empty: it can have hundreds of KiB. Use
+ * this for all fields behind that line. */
+ssize_t proc_read_status(uint32_t id, char buf[PROC_STATUS_BYTES]);
 /* Has the last call of this thread failed for lack of time or resources? Otherwise the process has
  * ended, or /proc does not show it. */
 bool proc_is_unknown(void);
@@ -60,6 +66,9 @@ bool proc_shows(uint32_t tid);
 void proc_set_caller(uint32_t tid);
 /* The same for a thread that closes a file, perhaps in an execve(2). */
 void proc_set_closer(uint32_t tid);
+/* Declares that `tid` exits. If it is the closer, it becomes the caller: an execve(2) of its
+ * process waits for its end before it closes files. */
+void proc_note_exit(uint32_t tid);
 /* From now on, `*word` has the id at which this thread is looking, or 0. Accepts NULL. */
 void proc_note_looks_in(uint32_t *word);
 

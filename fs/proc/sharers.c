@@ -235,12 +235,30 @@ struct link_look {
 	bool is_dead_lock;
 };
 
+static void note_miss(struct sharers *s, uint32_t pid)
+{
+	s->n_missed += pid != s->missed_pid;
+	s->missed_pid = pid;
+}
+
+/* If the look fails, the process may have a lost lock, and gets no signal. */
+static bool look_at_link(struct sharers *s, void (*look)(void *arg), struct link_look *l)
+{
+	const bool is_done = timed_call(look, l, sizeof(*l));
+
+	if (!is_done) {
+		note_miss(s, l->d.pid);
+	}
+	return is_done;
+}
+
 /* With these arguments, statx(2) asks no file system. The device number of a dead mount may have
  * passed to a living one. */
 static void look_at_device(void *arg)
 {
 	struct link_look *l = arg;
-	CLEANUP(closep) const int file = proc_open(l->d.pid, FORMAT(16, "fd/%d", l->d.fd), O_PATH);
+	const uint32_t tid = proc_live_thread(l->d.pid);
+	CLEANUP(closep) const int file = proc_open(tid, FORMAT(16, "fd/%d", l->d.fd), O_PATH);
 	struct statfs unused;
 	struct statx st;
 
@@ -259,7 +277,7 @@ static uint64_t device_of_descriptor(struct sharers *s, const struct proc_descri
 	if (m->dev == 0 && !s->dead_mount) {
 		m->dev = task_mount_device(d->pid, d->file.mount);
 	}
-	if (m->dev == 0 && timed_call(look_at_device, &l, sizeof(l))) {
+	if (m->dev == 0 && look_at_link(s, look_at_device, &l)) {
 		m->dev = l.dev;
 	}
 	return m->dev;
@@ -281,10 +299,11 @@ static void look_at_path(void *arg)
 {
 	const char dir[] = "/locks/";
 	struct link_look *l = arg;
+	const uint32_t tid = proc_live_thread(l->d.pid);
 	char path[sizeof(dir)] = "";
 
 	l->is_dead_lock =
-		proc_read_link(l->d.pid, FORMAT(16, "fd/%d", l->d.fd), path, strlen(dir)) > 0 &&
+		proc_read_link(tid, FORMAT(16, "fd/%d", l->d.fd), path, strlen(dir)) > 0 &&
 		strcmp(path, dir) == 0;
 }
 
@@ -298,7 +317,7 @@ bool sharers_expect(struct sharers *s, const uint64_t inos[2])
 	return lacks_record;
 }
 
-static bool is_unrecorded(const struct sharers *s, const struct proc_descriptor *d)
+static bool is_unrecorded(struct sharers *s, const struct proc_descriptor *d)
 {
 	const struct file_opens *f = TABLE_FIND(s->files, d->file.ino);
 	struct link_look l = {.d = *d};
@@ -306,7 +325,7 @@ static bool is_unrecorded(const struct sharers *s, const struct proc_descriptor 
 	if (f != NULL) {
 		return f->n == 0;
 	}
-	return s->dead_mount && timed_call(look_at_path, &l, sizeof(l)) && l.is_dead_lock;
+	return s->dead_mount && look_at_link(s, look_at_path, &l) && l.is_dead_lock;
 }
 
 static bool adopt(void *arg, const struct proc_descriptor *d)
@@ -450,8 +469,7 @@ bool sharers_step(struct sharers *s, uint32_t *ret_pid)
 		finding = search_process(s, s->pids[i]);
 	}
 	if (finding == NOT_SEARCHED) {
-		s->n_missed++;
-		s->missed_pid = s->pids[i];
+		note_miss(s, s->pids[i]);
 	}
 	*ret_pid = finding == FOUND_LOST_FILE ? s->pids[i] : 0;
 	return true;

@@ -45,17 +45,23 @@ bool task_has_children(uint32_t tid)
 	return proc_read(tid, FORMAT(32, "task/%" PRIu32 "/children", tid), text, sizeof(text)) > 0;
 }
 
-static const char *status_field(uint32_t id, const char *field, char *buf, size_t size)
+static const char *field_in(const char *status, const char *field)
 {
-	const char *line = proc_read(id, "status", buf, size) > 0 ? strstr(buf, field) : NULL;
+	const char *line = strstr(status, field);
 
 	return line == NULL ? NULL : line + strlen(field);
 }
 
+/* For the fields up to "Groups:". */
+static const char *status_field(uint32_t id, const char *field, char *buf, size_t size)
+{
+	return proc_read(id, "status", buf, size) > 0 ? field_in(buf, field) : NULL;
+}
+
 bool task_is_privileged(uint32_t tid)
 {
-	char text[8192];
-	const char *set = status_field(tid, "\nCapEff:\t", text, sizeof(text));
+	char text[PROC_STATUS_BYTES];
+	const char *set = proc_read_status(tid, text) > 0 ? field_in(text, "\nCapEff:\t") : NULL;
 
 	return set == NULL || strtoull(set, NULL, 16) != 0;
 }
@@ -66,6 +72,29 @@ char proc_state(uint32_t tid)
 	const char *state = status_field(tid, "\nState:\t", text, sizeof(text));
 
 	return (char)(state != NULL ? *state : 0);
+}
+
+/* A thread releases its memory before its files. */
+static bool has_memory(uint32_t tid)
+{
+	char text[16];
+
+	return proc_read(tid, "statm", text, sizeof(text)) > 0 && strtoul(text, NULL, 10) != 0;
+}
+
+uint32_t proc_live_thread(uint32_t id)
+{
+	struct proc_list threads = {.pid = id};
+
+	if (proc_count_threads(id) <= 1 || has_memory(id) || !proc_list_next(&threads)) {
+		return id;
+	}
+	for (size_t i = 0; i < threads.n; i++) {
+		if (has_memory(threads.ids[i])) {
+			return threads.ids[i];
+		}
+	}
+	return id;
 }
 
 bool task_has_group(uint32_t tid, uint32_t group)
@@ -238,11 +267,22 @@ static void look_at_ancestry(void *arg)
 	a->is_complete = true;
 }
 
+/* The pids alone can be read without an inspector. */
+static void read_pids_of_ancestry(uint32_t tid, struct task_ancestry *a)
+{
+	uint32_t pid = task_process(tid);
+
+	*a = (struct task_ancestry){.self = {.pid = pid, .tid = tid}};
+	while (a->n < TASK_ANCESTORS_MAX && (pid = task_parent(pid)) != 0) {
+		a->ancestors[a->n++].pid = pid;
+	}
+}
+
 void task_ancestry_of(uint32_t tid, struct task_ancestry *ret_ancestry)
 {
 	*ret_ancestry = (struct task_ancestry){.self.tid = tid};
 	if (tid != 0 && !timed_call(look_at_ancestry, ret_ancestry, sizeof(*ret_ancestry))) {
-		*ret_ancestry = (struct task_ancestry){.self.tid = tid};
+		read_pids_of_ancestry(tid, ret_ancestry);
 	}
 }
 
@@ -263,13 +303,26 @@ bool task_ancestry_includes(const struct task_ancestry *a, uint32_t pid)
  * regularly.) */
 #define PF_EXITING 0x4
 
-/* The kernel shows the exit status, and the target of this link, only to a process that may trace
+struct right_look {
+	uint32_t tid;
+	bool may_trace;
+};
+
+static void look_at_right(void *arg)
+{
+	struct right_look *l = arg;
+	char to[8];
+
+	l->may_trace = proc_read_link(l->tid, "exe", to, sizeof(to)) >= 0 || errno != EACCES;
+}
+
+/* The kernel shows the exit status, and the target of `exe`, only to a process that may trace
  * the other one. In a container without SYS_PTRACE, root may not. The status then reads 0. */
 static bool shows_status(uint32_t tid)
 {
-	char to[8];
+	struct right_look l = {.tid = tid};
 
-	return proc_read_link(tid, "exe", to, sizeof(to)) >= 0 || errno != EACCES;
+	return timed_call(look_at_right, &l, sizeof(l)) && l.may_trace;
 }
 
 enum task_end proc_end_of_status(unsigned long status)
@@ -280,48 +333,63 @@ enum task_end proc_end_of_status(unsigned long status)
 	return status == 0 ? TASK_SUCCEEDS : TASK_FAILS;
 }
 
-struct end_look {
-	uint32_t tid;
-	char file[32];
-	bool is_read;
-	enum task_end end;
-};
-
-/* A thread closes its files after its exit status is set, and before it is a zombie. */
-static void look_at_end(void *arg)
+/* As proc_read_end(), in this thread. A thread closes its files after its exit status is set, and
+ * before it is a zombie. */
+static bool read_end(uint32_t tid, const char *file, enum task_end *end)
 {
-	struct end_look *l = arg;
 	char text[1024];
 	struct proc_stat st;
 
-	l->is_read =
-		proc_read(l->tid, l->file, text, sizeof(text)) > 0 && proc_stat_parse(text, &st);
-	if (!l->is_read || (st.flags & PF_EXITING) == 0) {
-		return;
+	if (proc_read(tid, file, text, sizeof(text)) <= 0 || !proc_stat_parse(text, &st)) {
+		return !proc_is_unknown();
 	}
-	l->end = proc_end_of_status(strtoul(strrchr(text, ' '), NULL, 10)); /* the last field */
-	if (l->end == TASK_SUCCEEDS && !shows_status(l->tid)) {
-		l->end = TASK_ENDS;
+	if ((st.flags & PF_EXITING) == 0) {
+		*end = TASK_GOES_ON;
+		return true;
 	}
-}
-
-bool proc_read_end(uint32_t tid, const char *file, enum task_end *end)
-{
-	struct end_look l = {.tid = tid, .end = TASK_GOES_ON};
-
-	(void)snprintf(l.file, sizeof(l.file), "%s", file); /* fits */
-	if (!timed_call(look_at_end, &l, sizeof(l))) {
-		return false;
+	*end = proc_end_of_status(strtoul(strrchr(text, ' '), NULL, 10)); /* the last field */
+	if (*end == TASK_SUCCEEDS && !shows_status(tid)) {
+		*end = TASK_ENDS;
 	}
-	*end = l.is_read ? l.end : *end;
 	return true;
 }
 
-/* A thread that closes a file in _exit(2) belongs to a process that has no memory any more. */
+struct end_look {
+	uint32_t pid;
+	bool is_done;
+	enum task_end end;
+};
+
+static void look_at_end(void *arg)
+{
+	struct end_look *l = arg;
+
+	l->is_done = read_end(l->pid, "stat", &l->end);
+}
+
+bool proc_read_end(uint32_t pid, enum task_end *end)
+{
+	struct end_look l = {.pid = pid, .end = *end};
+
+	if (!timed_call(look_at_end, &l, sizeof(l)) || !l.is_done) {
+		return false;
+	}
+	*end = l.end;
+	return true;
+}
+
+/*
+ * A thread that closes a file in _exit(2) has no memory any more.
+ *
+ * The last thread closes the files, and its own status may be 0 although the process fails: that of
+ * the poller of an io_uring always is. So this reads `stat`, which has the status of the process.
+ * Before Linux 5.17 it has that of the thread, so the first thread counts too.
+ */
 enum task_end task_end_of(uint32_t tid)
 {
-	enum task_end end = TASK_ENDS;
+	enum task_end end = TASK_ENDS, first = TASK_ENDS;
 	char text[128];
+	uint32_t pid;
 
 	if (tid == 0 || proc_read(tid, "statm", text, sizeof(text)) <= 0) {
 		return TASK_ENDS;
@@ -329,8 +397,13 @@ enum task_end task_end_of(uint32_t tid)
 	if (strtoul(text, NULL, 10) != 0) {
 		return TASK_GOES_ON;
 	}
-	(void)proc_read_end(tid, FORMAT(32, "task/%" PRIu32 "/stat", tid), &end); /* or it stays */
-	return end;
+	proc_note_exit(tid);
+	(void)read_end(tid, "stat", &end); /* or it stays, as does `first` */
+	if (end != TASK_SUCCEEDS || (pid = task_process(tid)) == tid) {
+		return end;
+	}
+	(void)read_end(tid, FORMAT(32, "task/%" PRIu32 "/stat", pid), &first);
+	return MAX(end, first);
 }
 
 bool proc_has_ended(int pidfd)
@@ -349,9 +422,9 @@ bool proc_has_signal(const char *status, const char *field, int signo)
 
 bool task_has_pending(uint32_t tid, int signo)
 {
-	char text[2048];
+	char text[PROC_STATUS_BYTES];
 
-	return tid != 0 && proc_read(tid, "status", text, sizeof(text)) > 0 &&
+	return tid != 0 && proc_read_status(tid, text) > 0 &&
 	       (proc_has_signal(text, "\nSigPnd:", signo) ||
 		       proc_has_signal(text, "\nShdPnd:", signo));
 }
@@ -389,8 +462,8 @@ bool task_is_seen_alive(const struct core_task *task)
  * (pid_namespaces(7)). So the command of a container would go on without its lock. */
 static int signal_that_ends(uint32_t pid, int signo)
 {
-	char status[4096];
-	const char *line = status_field(pid, "\nNSpid:", status, sizeof(status));
+	char status[PROC_STATUS_BYTES];
+	const char *line = proc_read_status(pid, status) > 0 ? field_in(status, "\nNSpid:") : NULL;
 	const char *end = line == NULL ? NULL : strchr(line, '\n');
 
 	if (end == NULL || end - line < 2 || memcmp(end - 2, "\t1", 2) != 0 ||
@@ -404,12 +477,6 @@ static int signal_that_ends(uint32_t pid, int signo)
 bool proc_signal(uint32_t pid, int signo)
 {
 	return kill((pid_t)pid, signal_that_ends(pid, signo)) == 0;
-}
-
-/* The first thread is a zombie while the others run on. */
-static bool has_ended(const struct proc_stat *st)
-{
-	return proc_is_dead(st) && st->threads <= 1;
 }
 
 /* A process that cannot be looked at gets the signal, as a holder without one would go on without
@@ -429,7 +496,7 @@ bool task_signal(const struct core_task *task, int signo, bool *ret_sure)
 		return false;
 	}
 	seen = proc_read_stat(task->pid, &st);
-	if (seen ? !task_same(&st.task, task) || has_ended(&st) : !proc_is_unknown()) {
+	if (seen ? !task_same(&st.task, task) || proc_is_over(&st) : !proc_is_unknown()) {
 		errno = ESRCH;
 		return false;
 	}

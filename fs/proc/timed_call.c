@@ -3,9 +3,10 @@
  *
  * One inspector is kept for all looks. A thread starts it and then only waits for its end, so the
  * inspector can use that thread's stack and local storage. If a look takes too long, the inspector
- * is killed and left behind, and the next look starts another. Nearly always it ends at once.
+ * is killed and left behind. Nearly always it ends at once. A lost inspector is replaced without
+ * waiting for the next look, by when the system may have no room for a process.
  *
- * On a busy machine, the inspector may only be waiting for a processor. Then it gets more time.
+ * The inspector may only be waiting for a processor, or for strace(1). Then it gets more time.
  */
 #include "fs/proc/timed_call.h"
 
@@ -87,21 +88,41 @@ static int run_process(void *arg)
 	return 0;
 }
 
+static void keep_inspector(void);
+
+/* One that this process has killed is no longer kept. */
+static void replace_killed(const struct inspector *i)
+{
+	if (i->is_left) {
+		return;
+	}
+	(void)pthread_mutex_lock(&mutex); /* these cannot fail */
+	if (kept == i) {
+		keep_inspector();
+	}
+	(void)pthread_mutex_unlock(&mutex);
+}
+
 /* waitpid(3) would write to the local storage. */
 static void *run_thread(void *arg)
 {
 	_Alignas(16) char stack[STACK_BYTES];
 	struct inspector *i = arg;
+	int status = 0;
 	pid_t pid;
 
 	is_inside = true;
 	pid = clone(run_process, stack + sizeof(stack), CLONE_VM | CLONE_FILES, i);
-	while (pid > 0 && syscall(SYS_wait4, pid, NULL, __WALL, NULL) < 0 && errno == EINTR) {
+	while (pid > 0 && syscall(SYS_wait4, pid, &status, __WALL, NULL) < 0 && errno == EINTR) {
 	}
 	i->pid = 0;
 	n_inspectors--;
 	i->has_ended = true;
 	(void)sem_post(&i->answered); /* cannot overflow */
+	/* After any other end, the next one could end likewise, again and again. */
+	if (WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL) {
+		replace_killed(i);
+	}
 	unref(i);
 	return NULL;
 }
@@ -169,7 +190,7 @@ static bool is_blocked(const struct inspector *i, bool if_unknown)
 	if (file_read(FORMAT(32, "/proc/%d/status", (int)pid), text, sizeof(text)) <= 0) {
 		return if_unknown; /* as without a free descriptor */
 	}
-	return strstr(text, "\nState:\tR") == NULL;
+	return strstr(text, "\nState:\tR") == NULL && strstr(text, "\nState:\tt") == NULL;
 }
 
 /* False: `ms` have passed without an answer. */
@@ -252,6 +273,7 @@ static bool look_with_kept(void (*look)(void *arg), void *arg, size_t size)
 	memcpy(arg, kept->arg, size);
 	if (!done) {
 		unref(TAKE(kept));
+		keep_inspector();
 	}
 	return done;
 }

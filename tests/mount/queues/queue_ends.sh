@@ -374,7 +374,40 @@ each_cause_alone_returns_the_job_of_a_reader() {
 	TABLE
 }
 
-run_cases each_cause_alone_returns_the_job_of_a_reader only_a_reader_that_takes_messages_sees_no_size tail_f_prints_every_message \
+# Makes an io_uring with SQPOLL, uses the queue, and ends by `exit N` or `kill N`. Exits with 77 if there is no such ring.
+WITH_POLLER='
+import ctypes, os, struct, sys
+queue, use, end, number = sys.argv[1:]
+if ctypes.CDLL(None).syscall(425, 4, ctypes.create_string_buffer(struct.pack("8xI", 2), 120)) < 0:
+    sys.exit(77)
+if use == "read":
+    os.read(os.open(queue, os.O_RDONLY), 100)
+else:
+    os.write(os.open(queue, os.O_WRONLY), b"hal")
+if end == "kill":
+    os.kill(os.getpid(), int(number))
+os._exit(int(number))'
+
+# The ring's thread mostly ends last, so it closes the files. Its own status is 0.
+# Checks J5.
+the_thread_of_an_io_uring_hides_no_failure() {
+	local file status=0
+	file=$(queue 1 ring)
+	seq 2 >"$file"
+	python3 -c "$WITH_POLLER" "$file" read exit 0 || status=$?
+	[ "$status" != 77 ] || skip "no io_uring with SQPOLL"
+	wait_until 10 is_left ring 2
+	expect_status 3 python3 -c "$WITH_POLLER" "$file" read exit 3
+	wait_until 10 is_left ring 2
+	expect_status 137 python3 -c "$WITH_POLLER" "$file" read kill 9
+	wait_until 10 is_left ring 2
+	expect_status 137 python3 -c "$WITH_POLLER" "$file" write kill 9
+	wait_until 10 is_dropped ring python3
+	is_left ring 2
+}
+
+run_cases each_cause_alone_returns_the_job_of_a_reader the_thread_of_an_io_uring_hides_no_failure \
+	only_a_reader_that_takes_messages_sees_no_size tail_f_prints_every_message \
 	a_closed_message_is_done_after_five_seconds a_closed_message_is_done_when_its_reader_opens_a_queue_again \
 	a_closed_message_is_not_done_early_for_the_timeout_of_its_queue a_reader_is_watched_across_a_restart \
 	a_descriptor_holds_only_the_message_that_was_read_from_it only_its_own_processes_decide_about_a_job \

@@ -283,6 +283,43 @@ static void an_inspector_that_was_killed_is_replaced(void **state)
 	assert_int_not_equal(inspector(), first);
 }
 
+static bool has_inspector_besides(pid_t lost)
+{
+	struct children list = {0};
+	bool found = false;
+
+	children_add(&list, (uint32_t)getpid());
+	for (size_t i = 0; i < list.n; i++) {
+		found = found || (list.all[i].pid != other && list.all[i].pid != (uint32_t)lost);
+	}
+	free(list.all);
+	return found;
+}
+
+static void await_inspector_besides(pid_t lost)
+{
+	for (int ms = 0; !has_inspector_besides(lost); ms++) {
+		assert_true(ms < LOOK_MS);
+		(void)usleep(1000);
+	}
+}
+
+/* By then, a limit of processes may have been reached. */
+static void a_lost_inspector_is_replaced_before_the_next_look(void **state)
+{
+	struct look l = {.hangs = true};
+	pid_t lost = inspector();
+
+	need_file("/proc/thread-self/children");
+	assert_int_equal(kill(lost, SIGKILL), 0);
+	await_inspector_besides(lost);
+	lost = inspector();
+	timed_call_limit(100, TIMED_CALL_LEFT_MAX);
+	assert_false(timed_call(look_at_self, &l, sizeof(l)));
+	timed_call_limit(LOOK_MS, TIMED_CALL_LEFT_MAX);
+	await_inspector_besides(lost);
+}
+
 static int read_own_stat_without_descriptors(void *arg)
 {
 	(void)setrlimit(RLIMIT_NOFILE, &(struct rlimit){0, 0});
@@ -324,6 +361,7 @@ int main(void)
 		CASE(the_inspector_is_a_process_without_descriptors),
 		CASE(a_look_that_blocks_ends_its_inspector),
 		CASE(an_inspector_that_was_killed_is_replaced),
+		CASE(a_lost_inspector_is_replaced_before_the_next_look),
 		CASE(a_child_in_the_same_memory_leaves_the_inspector_alone),
 		CASE(a_stop_leaves_no_zombie),
 	};

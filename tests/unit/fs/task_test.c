@@ -25,10 +25,14 @@
 #include <unistd.h>
 
 #include "common/guesses.h"
+#include "common/keeper_name.h"
+#include "include/coordfs/clock.h"
 #include "include/coordfs/util.h"
 #include "fs/base/status_errno.h"
 #include "fs/proc/callers.h"
+#include "fs/proc/command.h"
 #include "fs/proc/exits.h"
+#include "fs/proc/inode_filter.h"
 #include "fs/proc/proc.h"
 #include "fs/proc/syscall.h"
 #include "fs/proc/task.h"
@@ -384,6 +388,25 @@ static void an_end_is_known_before_the_parent_asks(void **state)
 	assert_int_equal(task_end_of(0), TASK_ENDS);
 }
 
+/* Otherwise its half line would become a job. */
+static void a_killed_closer_is_known_without_an_inspector(void **state)
+{
+	enum task_end end;
+	siginfo_t info;
+	pid_t pid;
+
+	need_status_of_zombies();
+	pid = start_ending(SIGKILL);
+	assert_int_equal(waitid(P_PID, (id_t)pid, &info, WEXITED | WNOWAIT), 0);
+	without_inspector();
+	proc_set_closer((uint32_t)pid);
+	end = task_end_of((uint32_t)pid);
+	proc_set_caller(0);
+	timed_call_limit(LOOK_MS, 16);
+	assert_int_equal(waitpid(pid, NULL, 0), pid);
+	assert_int_equal(end, TASK_KILLED);
+}
+
 /* Drop all capabilities, for this thread only. It may then trace no process that has any. Dropping
  * CAP_SYS_PTRACE alone would change nothing in a container, where no process has it. */
 static bool drop_capabilities(void)
@@ -440,6 +463,111 @@ static void who_is_killed_is_so_before_it_ends(void **state)
 	assert_false(task_is_killed((uint32_t)pid));
 	assert_false(task_is_killed(0));
 	end_child(pid);
+}
+
+static void join_many_groups(void *arg)
+{
+	static gid_t groups[2000];
+
+	for (size_t i = 0; i < ARRAY_SIZE(groups); i++) {
+		groups[i] = 1 + (gid_t)i;
+	}
+	(void)!setgroups(ARRAY_SIZE(groups), groups);
+}
+
+/* The signal stays pending in a zombie. */
+static void many_groups_hide_no_field(void **state)
+{
+	char text[PROC_STATUS_BYTES];
+	siginfo_t info;
+	pid_t pid;
+
+	NEED_CAPABILITY(CAP_SETGID);
+	pid = start_child(join_many_groups, NULL);
+	assert_true(task_has_group((uint32_t)pid, 500));
+	assert_true(proc_read_status((uint32_t)pid, text) > 0);
+	assert_non_null(strstr(text, "\nGroups:\nNStgid:"));
+	assert_non_null(strstr(text, "\nvoluntary_ctxt_switches:"));
+	assert_int_equal(kill(pid, SIGKILL), 0);
+	assert_int_equal(waitid(P_PID, (id_t)pid, &info, WEXITED | WNOWAIT), 0);
+	assert_true(task_is_killed((uint32_t)pid));
+	end_child(pid);
+}
+
+static void *report_end_of_first(void *ready)
+{
+	while (proc_state((uint32_t)getpid()) != 'Z') {
+		(void)usleep(1000);
+	}
+	(void)!write((int)(intptr_t)ready, "", 1);
+	for (;;) {
+		pause();
+	}
+	return NULL;
+}
+
+static void files_are_found_after_the_first_thread_has_ended(void **state)
+{
+	struct inode_filter filter = {0};
+	pthread_t thread;
+	struct stat st;
+	uint32_t pid;
+	int ready[2];
+	char c;
+
+	need_inodes_in_fdinfo();
+	assert_int_equal(pipe(ready), 0);
+	assert_int_equal(fstat(ready[1], &st), 0);
+	pid = (uint32_t)fork();
+	if (pid == 0) {
+		(void)pthread_create(
+			&thread, NULL, report_end_of_first, (void *)(intptr_t)ready[1]);
+		(void)syscall(SYS_exit, 0);
+	}
+	assert_int_equal(read(ready[0], &c, 1), 1);
+	inode_filter_add(&filter, st.st_ino);
+	assert_true(inode_filter_passes(&filter, &pid, 1));
+	assert_true(task_has_open(pid, st.st_ino, O_WRONLY));
+	end_child((pid_t)pid);
+	assert_int_equal(close(ready[0]) | close(ready[1]), 0);
+}
+
+static void be_keeper(void *arg)
+{
+	(void)prctl(PR_SET_NAME, KEEPER_NAME);
+	(void)start_child(set_name, arg);
+}
+
+static void a_command_is_killed_without_an_inspector(void **state)
+{
+	char name[] = "command";
+	size_t n;
+	pid_t keeper;
+
+	need_file("/proc/thread-self/children");
+	keeper = start_child(be_keeper, name);
+	assert_int_equal(command_kill((uint32_t)keeper, geteuid(), 0), 0); /* a later process */
+	without_inspector();
+	n = command_kill((uint32_t)keeper, geteuid(), clock_boot_ms());
+	timed_call_limit(LOOK_MS, 16);
+	end_child(keeper);
+	assert_int_equal(n, 1);
+}
+
+/* Otherwise the failure of a script around head(1) could go unnoticed. */
+static void the_pids_of_ancestors_are_known_without_an_inspector(void **state)
+{
+	const pid_t child = start_child(NULL, NULL);
+	struct task_ancestry ancestry;
+
+	without_inspector();
+	task_ancestry_of((uint32_t)child, &ancestry);
+	timed_call_limit(LOOK_MS, 16);
+	end_child(child);
+	assert_false(ancestry.is_complete);
+	assert_int_equal(ancestry.self.pid, child);
+	assert_int_equal(ancestry.ancestors[0].pid, getpid());
+	assert_int_equal(ancestry.ancestors[1].pid, getppid());
 }
 
 static void an_ancestors_open_file_is_found(void **state)
@@ -875,6 +1003,11 @@ int main(void)
 		cmocka_unit_test(an_end_is_known_before_the_parent_asks),
 		cmocka_unit_test(an_end_that_is_not_shown_is_no_success),
 		cmocka_unit_test(who_is_killed_is_so_before_it_ends),
+		cmocka_unit_test(a_killed_closer_is_known_without_an_inspector),
+		cmocka_unit_test(many_groups_hide_no_field),
+		cmocka_unit_test(files_are_found_after_the_first_thread_has_ended),
+		cmocka_unit_test(a_command_is_killed_without_an_inspector),
+		cmocka_unit_test(the_pids_of_ancestors_are_known_without_an_inspector),
 		cmocka_unit_test(an_ancestors_open_file_is_found),
 		cmocka_unit_test(only_the_first_descriptors_are_looked_at),
 		cmocka_unit_test(who_waits_for_the_askers_end_is_blocked_with_it),
