@@ -8,7 +8,8 @@ its measure begins and ends; what the nodes have spent in between is divided by 
 the command's results, and for its last rate, METRIC_rate:
 
   METRIC_cpu_ROLE      processor time of a node in us. ROLE is leader, voter, learner, client, or caller if the command
-                       uses the mount of a single node; nodes of one role are averaged. programs: the command itself
+                       uses the mount of a single node; nodes of one role are averaged. programs: the command itself.
+                       busiest: the node that has spent most
   METRIC_sent_ROLE     bytes that a node sends to others
   METRIC_written_ROLE  bytes that a node writes to its disk, which takes whole blocks. The zeros of new segments of the
                        log are left out: they come 16 MiB at a time, and a short measure has all of them or none.
@@ -18,15 +19,17 @@ the command's results, and for its last rate, METRIC_rate:
 """
 
 import json
-import os
 import re
 import subprocess
 import sys
-import time
 from dataclasses import dataclass
 from pathlib import Path
 from statistics import fmean
 from typing import NamedTuple
+
+sys.dont_write_bytecode = True
+
+from marks import cpu_us, measure  # noqa: E402
 
 
 @dataclass
@@ -54,7 +57,6 @@ UNITS = ("us", "bytes", "bytes")
 class Look:
     """The resources that all processes had spent at one time, and the leader's metrics."""
 
-    at: float
     spent: dict[int, Spent]
     metrics: dict[str, float]
 
@@ -76,11 +78,6 @@ def find_nodes(cluster: Path, command: list[str]) -> list[Node]:
         directory = cluster / mount.name.replace("mnt", "node")
         nodes.append(Node(mount, directory, int((directory / "coordd.pid").read_text()), role))
     return nodes
-
-
-def cpu_us(pid: int) -> float:
-    """Returns the CPU time of all threads, also ended ones. The clock id is that of clock_getcpuclockid(3)."""
-    return time.clock_gettime(~pid << 3 | 2) * 1e6
 
 
 def bytes_sent() -> dict[int, int]:
@@ -110,7 +107,7 @@ def look(nodes: list[Node], program: int) -> Look:
     metrics = re.findall(r"^coordfs_(\w+) (\S+)$", (leader.mount / "status/metrics").read_text(), re.MULTILINE)
     spent = {node.pid: Spent(cpu_us(node.pid), sent.get(node.pid, 0), bytes_written(node)) for node in nodes}
     spent[program] = Spent(cpu_us(program), 0, 0)
-    return Look(time.monotonic(), spent, {name: float(value) for name, value in metrics})
+    return Look(spent, {name: float(value) for name, value in metrics})
 
 
 def mean_spent(pids: list[int], before: Look, after: Look, operations: float) -> Spent:
@@ -142,30 +139,13 @@ def main() -> int:
         print(__doc__, file=sys.stderr)
         return 2
     nodes = find_nodes(Path(sys.argv[1]), sys.argv[2:])
-    looks: list[Look] = []
-    rate = counted = ""
-    os.environ["BENCH_MARKS"] = "1"  # bench/samples.h
-    with subprocess.Popen(sys.argv[2:], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as program:
-        assert program.stdin is not None and program.stdout is not None
-        for line in program.stdout:
-            if mark := re.fullmatch(r"# (?:begin|end) ?(\d*)\n", line):
-                counted = mark[1]
-                looks.append(look(nodes, program.pid))
-                program.stdin.write("\n")
-                program.stdin.flush()
-            else:
-                print(line, end="")
-            if re.match(r"\S+ \S+_rate ", line):
-                rate = line
-    if program.returncode != 0 or len(looks) != 2 or not rate:
-        return 1
-    before, after = looks
-    who, metric, value, _ = rate.split()
-    operations = max(float(counted) if counted else float(value) * (after.at - before.at), 1)
-    name = f"{who} {metric.removesuffix('_rate')}"
+    done = measure(sys.argv[2:], lambda program: look(nodes, program))
+    name, before, after, operations = done.name, done.before, done.after, done.operations
     pids_of = {node.role: [other.pid for other in nodes if other.role == node.role] for node in nodes}
     report_nodes(name, {role: mean_spent(pids_of[role], before, after, operations) for role in pids_of})
-    print(f"{name}_cpu_programs {mean_spent([program.pid], before, after, operations).cpu:.6g} us")
+    print(f"{name}_cpu_programs {mean_spent([done.pid], before, after, operations).cpu:.6g} us")
+    busiest = max(mean_spent([node.pid], before, after, operations).cpu for node in nodes)
+    print(f"{name}_cpu_busiest {busiest:.6g} us")
     report_log(name, before, after, operations)
     return 0
 

@@ -171,13 +171,13 @@ run_rounds() {
 }
 
 # record_ratios TOP BOTTOM [METRIC BOTTOM_METRIC]: appends results of `TOP/BOTTOM`, one for each round in which both were
-# measured. Without METRIC, for all rates and all medians of time.
+# measured. Without METRIC, for all rates, all medians of time, and the time of the busiest server.
 record_ratios() {
 	local lines
 
 	lines=$(awk -v top="$1" -v bottom="$2" -v ours="${3:-}" -v theirs="${4:-}" '
 		NR == FNR && $1 == bottom { value[$2, $6] = $3; steal[$2, $6] = $5 }
-		NR > FNR && $1 == top && (ours == "" ? $2 ~ /_(rate|p50|changes)$/ : $2 == ours) {
+		NR > FNR && $1 == top && (ours == "" ? $2 ~ /_(rate|p50|changes|busiest)$/ : $2 == ours) {
 			k = (ours == "" ? $2 : theirs) SUBSEP $6
 			if (value[k] > 0) print top "/" bottom, $2, $3 / value[k], "x", ($5 > steal[k] ? $5 : steal[k]), $6
 		}' "$results" "$results")

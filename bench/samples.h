@@ -28,7 +28,7 @@ extern bool bench_json;
 
 uint64_t bench_now_ns(void);
 void bench_result(const char *metric, const char *part, double value, const char *unit);
-/* Marks the begin or end of a measure for bench/cost.py. Waits for a line of input, which cost.py
+/* Marks the begin or end of a measure for bench/marks.py. Waits for a line of input, which marks.py
  * sends when it has read the counters of the nodes. `what` is "begin" or "end". If the clients rest
  * meanwhile, the time between the marks does not tell the number of operations: then it is "end N".
  */

@@ -2,7 +2,7 @@
 # scenarios.sh - measures locks, queues and values under load, and draws charts and a table for docs/reference/choosing.md.
 #
 # Each round grows one cluster from one node to seven, then measures values without the kernel's page cache, and
-# Redis, etcd and NATS. Rounds are repeated until the time is up, so that a busy moment of the machine affects
+# Redis, Valkey, etcd and NATS. Rounds are repeated until the time is up, so that a busy moment of the machine affects
 # only one of them. A figure is the median of its rounds, without those in which the host of a virtual machine took
 # the cores away (steal).
 
@@ -22,8 +22,8 @@ usage() {
 usage: bench/scenarios.sh [OPTIONS]
 
 Builds coordfs, measures locks, queues and values of clusters with 1 to 7 nodes, for ten minutes, and draws
-the charts of docs/reference/choosing.md. If redis-server, etcd, or nats-server with libnats-dev is installed, it is measured in
-the same rounds. Nothing else should run meanwhile.
+the charts of docs/reference/choosing.md. If redis-server, valkey-server, etcd, or nats-server with libnats-dev is
+installed, it is measured in the same rounds. Nothing else should run meanwhile.
 
 options:
   --growth        measure instead what more machines carry, each with a CPU quota; needs root, and cgroup v1 or v2
@@ -130,6 +130,9 @@ end_cluster() {
 # cost COMMAND...: records the command's results, and the resources that each node spent.
 cost() { record "$SOURCE/bench/cost.py" "$work/cluster" "$@"; }
 
+# busiest COMMAND...: the same for the running servers of another system, but only the processor time of the busiest.
+busiest() { record "$SOURCE/bench/busiest.py" "${server_pids[*]}" "$@"; }
+
 # --- scenarios ----------------------------------------------------------------------------------
 
 backend= # ends the names of the clients' programs: empty for coordfs, -redis, -etcd or -nats
@@ -143,7 +146,7 @@ lock() {
 	record "${program[@]}" -n "$1" -s "$seconds" -c "$3" "${@:4}"
 }
 
-# queue record|cost WHO CLIENTS [OPTION...] PLACE...: runs CLIENTS producers and as many consumers
+# queue record|cost|busiest WHO CLIENTS [OPTION...] PLACE...: runs CLIENTS producers and as many consumers
 queue() { "$1" "$build/bench/bench-queue$backend" -n "$2" -s "$seconds" -p "$3" -c "$3" "${@:4}"; }
 
 # values WHO [OPTION...] PLACE...
@@ -225,7 +228,7 @@ scenario_queues() {
 	local n
 
 	progress "queues by clients"
-	for n in 1 4 16 64; do
+	for n in 1 4 16 64 256; do
 		queue cost coordfs "$n" "${all[@]}"
 	done
 	progress "queues by their number"
@@ -263,10 +266,22 @@ scenario_redis() {
 	progress "Redis, appendfsync $2"
 	redis_start $((port + 63)) "$2"
 	peer_locks "$1"
-	for producers in 1 4 16 64; do
-		queue record "$1" "$producers" "${server_ports[@]}"
+	for producers in 1 4 16 64 256; do
+		queue busiest "$1" "$producers" "${server_ports[@]}"
 	done
 	values "$1" -u "${server_ports[@]}"
+	servers_stop
+}
+
+# Each push waits until two of three copies are synced.
+scenario_valkey() {
+	local backend=-redis producers
+
+	progress "Valkey with two replicas"
+	replicated_start $((port + 56))
+	for producers in 1 16 256; do
+		queue busiest valkey "$producers" "${server_ports[@]}"
+	done
 	servers_stop
 }
 
@@ -285,8 +300,8 @@ scenario_nats() {
 
 	progress NATS
 	nats_start $((port + 56))
-	for producers in 1 16; do
-		queue record nats "$producers" -q "bench-$producers" "${server_ports[@]}"
+	for producers in 1 16 256; do
+		queue busiest nats "$producers" -q "bench-$producers" "${server_ports[@]}"
 	done
 	servers_stop
 }
@@ -311,6 +326,9 @@ measure_round() {
 		scenario_redis redis always
 		scenario_redis redis-everysec everysec
 	fi
+	if has_valkey; then
+		scenario_valkey
+	fi
 	if has_etcd; then
 		scenario_etcd
 	fi
@@ -322,7 +340,7 @@ measure_round() {
 compare_rounds() {
 	local who
 
-	for who in etcd redis redis-everysec nats; do
+	for who in etcd redis redis-everysec valkey nats; do
 		record_ratios coordfs "$who"
 		record_ratios coordfs "$who" read_1c_p50 value_miss_p50
 		record_ratios coordfs "$who" openread_1c_p50 value_miss_p50
@@ -394,6 +412,7 @@ main() {
 			quota_begin
 		else
 			has_redis || note "Redis is left out; the package redis-server has it"
+			has_valkey || note "Valkey is left out; the package valkey-server has it"
 			has_etcd || note "etcd is left out; the package etcd-server has it"
 			has_nats || note "NATS is left out; the packages nats-server and libnats-dev have it"
 		fi

@@ -12,6 +12,8 @@ server_ports=() # for the clients of the running system; the first one is the le
 
 has_redis() { command -v redis-server >/dev/null && command -v redis-cli >/dev/null; }
 
+has_valkey() { has_redis && command -v valkey-server >/dev/null; }
+
 has_etcd() { command -v etcd >/dev/null; }
 
 has_nats() { command -v nats-server >/dev/null && [ -e /usr/include/nats/nats.h ]; }
@@ -19,6 +21,7 @@ has_nats() { command -v nats-server >/dev/null && [ -e /usr/include/nats/nats.h 
 # Prints the names and versions of the installed servers, each after a comma.
 servers_versions() {
 	! has_redis || redis-server --version | sed -n 's/.* v=\([^ ]*\).*/, Redis \1/p' | tr -d '\n'
+	! has_valkey || valkey-server --version | sed -n 's/.* v=\([^ ]*\).*/, Valkey \1/p' | tr -d '\n'
 	! has_etcd || etcd --version | sed -n 's/^etcd Version: /, etcd /p' | tr -d '\n'
 	! has_nats || nats-server --version | sed -n 's/^nats-server: v/, NATS /p' | tr -d '\n'
 }

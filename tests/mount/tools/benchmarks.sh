@@ -70,6 +70,7 @@ costs_are_counted_for_each_role() {
 	wait_until 30 every_role_has_worked
 	figure_is queue_2p2c_sent_leader 'x >= 100'
 	figure_is queue_2p2c_log 'x >= 100'
+	figure_is queue_2p2c_cpu_busiest "x >= $(figure queue_2p2c_cpu_leader)"
 }
 
 events_and_their_costs_are_measured() {
@@ -142,6 +143,12 @@ clients_of_redis_leave_what_they_should() {
 	expect_equal 1024 "$(redis strlen value-999)" "bytes of the last value"
 }
 
+an_idle_process_is_not_the_busiest_server() {
+	redis_anew
+	measure queue_2p2c_rate "$SOURCE/bench/busiest.py" "$BASHPID ${server_pids[0]}" "$BUILD/bench/bench-queue-redis" -p 2 -c 2 "$servers_port"
+	figure_is queue_2p2c_cpu_busiest 'x > 1'
+}
+
 calls_of() { redis info commandstats | sed -n "s/^cmdstat_$1:calls=\([0-9]*\).*/\1/p"; } # COMMAND
 
 each_push_to_redis_with_replicas_waits_for_a_second_copy() {
@@ -212,6 +219,7 @@ clients_of_etcd_leave_what_they_should() {
 
 run_cases a_contended_lock_changes_its_holder costs_are_counted_for_each_role events_and_their_costs_are_measured \
 	the_costs_of_a_history_are_measured a_commit_has_sixteen_values a_quota_is_set_and_leaves_nothing_behind rounds_with_steal_are_left_out ratios_are_those_of_one_round \
-	a_crowd_is_as_many_clients clients_of_redis_leave_what_they_should each_push_to_redis_with_replicas_waits_for_a_second_copy \
+	a_crowd_is_as_many_clients clients_of_redis_leave_what_they_should an_idle_process_is_not_the_busiest_server \
+	each_push_to_redis_with_replicas_waits_for_a_second_copy \
 	a_server_starts_without_the_data_of_the_last_round a_server_of_another_program_is_not_measured \
 	a_refusal_ends_a_client_with_the_reason clients_of_etcd_leave_what_they_should
