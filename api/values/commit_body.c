@@ -399,8 +399,9 @@ bool commit_body_read(struct api *a, struct http_request *request, struct commit
 	/* A null would commit the last part alone. */
 	if ((ret_body->aborts || cJSON_GetObjectItemCaseSensitive(f.tree, "commit") != NULL) &&
 		(ret_body->id == 0 || fields_get(&f, "commit")->kind != FIELD_TEXT)) {
-		return bad_field(
-			&r, "commit", "'commit' is not valid: give the string of the last answer");
+		return bad_field(&r, "commit",
+			"'commit' is not valid: give the string of the last answer, or leave it "
+			"out in the first part");
 	}
 	for (size_t i = 0; i < f.n; i++) {
 		if (nested[i].at != NULL && !read_member(&r, f.field[i].name, nested[i])) {

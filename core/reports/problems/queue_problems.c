@@ -14,7 +14,7 @@
 /* Without a timeout, a job counts as hung after so many times --worry-after. Arbitrary. */
 #define HUNG_WORRIES UINT64_C(10)
 #define RATE_TURNS 4u /* arbitrary */
-#define NOTES 4u /* of a long run, in each --worry-after; arbitrary */
+#define NOTES 4u      /* of a long run, in each --worry-after; arbitrary */
 
 /* Has the first message waited for long? Nobody is meant to read dead letters, or delayed
  * messages. */

@@ -133,7 +133,7 @@ a_step_has_a_limit_and_a_new_directory_has_none() {
 # piece MACHINE NUMBER [ID]: stages that MiB of $work/large, and prints the id.
 piece() {
 	dd if="$work/large" bs=1M skip="$2" count=1 status=none | base64 -w 0 |
-		jq -cR "{more: true, commit: ${3:-null}, write: [{key: \"large\", offset: ($2 * 1048576), value: ., encoding: \"base64\"}]}" >"$work/body"
+		jq -cR "{more: true, ${3:+commit: $3,} write: [{key: \"large\", offset: ($2 * 1048576), value: ., encoding: \"base64\"}]}" >"$work/body"
 	done_by "$1" "@$work/body" | jq .commit
 }
 
