@@ -105,10 +105,13 @@ static void send_window(struct raft *r, struct peer *p)
 }
 
 /* Only a snapshot lets such a follower drop its log, and it cannot take one of its own before it
- * has the entries that shrink its state. */
+ * has the entries that shrink its state. A new leader has none in flight: its probe waits for those
+ * that the follower has only in memory. */
 static bool needs_snapshot_for_room(const struct raft *r, const struct peer *p)
 {
-	return !p->has_room && p->n_inflight > 0 && p->match < r->snapshot_index &&
+	const bool is_awaited = p->n_inflight > 0 || (p->match != 0 && p->next > p->match + 1);
+
+	return !p->has_room && is_awaited && p->match < r->snapshot_index &&
 	       r->now_ms - p->awaited_ms >= NO_ROOM_TIMEOUTS * (uint64_t)r->o.election_timeout_ms;
 }
 

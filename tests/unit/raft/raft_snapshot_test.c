@@ -71,6 +71,25 @@ static void a_follower_without_room_for_entries_gets_the_snapshot(void **state)
 	assert_all_applied(f, raft_last_index(raft_of(f, 1)));
 }
 
+/* Server 3 has the entries in memory, so it neither refuses nor confirms the probe. */
+static void so_does_one_that_a_new_leader_probes(void **state)
+{
+	struct fixture *f = *state;
+
+	elect(f, 1);
+	raft_set_readonly(raft_of(f, 3), true, f->now);
+	pass(f, 500);
+	hold_disk(f, 3);
+	propose_many(f, 1, 3);
+	pass(f, 100);
+	take_snapshot(f, 2);
+	elect(f, 2);
+	/* On a full disk, a vote overtakes the entries that wait for room. */
+	raft_vote_durable(raft_of(f, 3), raft_term(raft_of(f, 2)), 2);
+	pass(f, 6 * (uint64_t)f->options.election_timeout_ms);
+	assert_non_null(last_sent(f, 2, 3, RAFT_SNAPSHOT_REQ));
+}
+
 /* Server 3 is short of room, but has acknowledged nothing only because it was away. */
 static void a_follower_without_room_for_the_snapshot_gets_the_entries(void **state)
 {
@@ -487,6 +506,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		T(a_snapshot_lets_go_of_older_entries_but_the_trailing),
 		T(a_follower_without_room_for_entries_gets_the_snapshot),
+		T(so_does_one_that_a_new_leader_probes),
 		T(a_follower_without_room_for_the_snapshot_gets_the_entries),
 		T(a_follower_whose_disk_is_only_slow_gets_no_snapshot),
 		T(the_trailing_entries_have_a_limit_of_bytes),
