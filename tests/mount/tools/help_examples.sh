@@ -211,6 +211,12 @@ those_for_trouble_work() {
 	ctl log-level info
 }
 
+# A server that arrives at its new address opens all its channels again.
+has_arrived() {
+	grep -E 'peer.moved id=2 addr=n2:7101 .*arrived=1' "$cluster/node1/coordd.log" &&
+		on 2 coordctl --json members | jq -e '.nodes | all(.reachable)'
+}
+
 those_that_run_the_cluster_work() {
 	local secret
 	example "members demote"
@@ -220,6 +226,7 @@ those_that_run_the_cluster_work() {
 	example "members move"
 	wait_until 10 members '.[1].addr == "n5:7101"'
 	ctl members move 2 n2:7101
+	wait_until 20 has_arrived
 	example "members add"
 	wait_until 10 members 'length == 3'
 	example "members remove"
