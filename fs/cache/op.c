@@ -128,7 +128,7 @@ static void begin_wait(struct cached_op *op)
 	cached_op_check(op);
 }
 
-/* Other requests give up sooner after one that has waited in vain for all its time. */
+/* Other requests give up sooner after one that has timed out. */
 static void note_end(const struct cached_op *op, enum status st)
 {
 	if (cached_op_locks_dir(op)) {

@@ -65,7 +65,7 @@ static const struct queue_setting *setting_of(enum queue_xattr x)
 							 : NULL;
 }
 
-/* The description that has a message in hand; NULL: none. If several of NAME@ack share the inode,
+/* The description that has a message in flight; NULL: none. If several of NAME@ack share the inode,
  * as behind a bind mount of that file, the kernel does not say which one is meant. */
 static struct queue_handle *reader_of(const struct queue_inode *q)
 {
