@@ -16,7 +16,7 @@ WITHOUT_MOUNTS="cron no_mount api_leases api_tables api_waits coordctl_once coor
 
 # Not in CI, which has no time for them. The first two lines build a system or boot one. The next two repeat, at length, faults
 # and loads that the generated histories have too. Those of the last line repeat others on Redis, or need an idle machine.
-RELEASE="clean_container containers debian_kernel default_container manual package whole_week
+RELEASE="archive clean_container containers debian_kernel default_container manual package whole_week
 	filesystems link_time newest_libfuse programs_npm publish site
 	delegation inotify_kills kill_steps supervisor upgrade_leased
 	api_crowd benchmarks cache_coherence many_locks many_waiters slow_link store_bulk
