@@ -121,6 +121,30 @@ static void a_condition_sees_a_write_that_only_another_node_has(void **state)
 	assert_value(w, "b", "done");
 }
 
+/* Checks V38. The commit has begun with the line of the free name. */
+static void a_condition_sees_such_a_write_in_a_directory_that_has_just_moved(void **state)
+{
+	struct world *w = *state;
+	const uint64_t leader = leader_of(w), id = leader % 3 + 1;
+	struct attempt a = commit_at(w, leader);
+	const struct value *v;
+
+	writes(&a, "next/a", "one");
+	succeeds(&a);
+	v = state_name(state_at(w, leader), CORE_CACHE_ROOT, name_of("next"));
+	v = state_name(state_at(w, leader), v->file, name_of("a"));
+	keep(w, leader, id, WIRE__FRAME__BODY_RAFT);
+	rename_name(w, leader, "next", "now");
+	put(w, leader, v->file, "two");
+	a = commit_at(w, id);
+	requires_version(&a, "now/a", v->version);
+	writes(&a, "b", "refused");
+	run(&a);
+	settle(w);
+	(void)release(w, leader, id);
+	end(&a, ST_DENIED, CORE_COMMIT_STALE);
+}
+
 /* The staged values and the commit go to the leader in one frame. */
 static void a_node_that_has_the_lines_needs_one_round(void **state)
 {
@@ -339,6 +363,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cache_test(a_condition_sees_a_write_that_only_another_node_has),
+		cache_test(a_condition_sees_such_a_write_in_a_directory_that_has_just_moved),
 		cache_test(a_node_that_has_the_lines_needs_one_round),
 		cache_test(the_committing_node_reads_no_old_value_while_others_may_have_the_commit),
 		cache_test(commits_that_name_their_keys_in_another_order_do_not_deadlock),

@@ -441,6 +441,23 @@ static void an_outage_of_the_store_does_not_put_off_the_next_check(void **state)
 	world_free(s.w);
 }
 
+/* Checks C27. The former master has taken the bytes, and the job reaches the log after the check.
+ */
+static void a_loss_that_is_committed_after_the_failover_is_found(void **state)
+{
+	start(0);
+	for (uint64_t id = 1; id <= 3; id++) {
+		node_at(s.w, id)->o.check_ms = 100 * CHECK_MS;
+	}
+	fail_over();
+	run(PROMPT_MS);
+	push("a", 1, 0);
+	s.parts[0].held = 0;
+	run(30000);
+	assert_int_equal(assert_all_report_the_truth(), 1);
+	world_free(s.w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -448,6 +465,7 @@ int main(void)
 		cmocka_unit_test(a_node_that_lags_misses_no_job_that_was_removed),
 		cmocka_unit_test(a_lost_job_that_moves_is_found),
 		cmocka_unit_test(an_outage_of_the_store_does_not_put_off_the_next_check),
+		cmocka_unit_test(a_loss_that_is_committed_after_the_failover_is_found),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
