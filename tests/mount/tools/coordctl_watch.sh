@@ -97,6 +97,25 @@ a_value_is_read_in_pieces() {
 	done
 }
 
+# A get that meets several changes in a row may fail.
+pieces_of_two_versions_are_not_joined() {
+	local name writer
+	in_new_dir
+	for name in a b; do
+		head -c 2200000 /dev/zero | tr '\0' $name >$name
+	done
+	cp a "$cache/swapped"
+	for name in b a b a b a b a b a b a b a b a b a b a; do
+		cp $name "$cache/swapped.new" && mv "$cache"/swapped{.new,}
+	done &
+	writer=$!
+	until is_gone $writer; do
+		! ctl get swapped >got || cmp -s a got || cmp b got
+	done
+	wait $writer
+	ctl get swapped | cmp - a
+}
+
 a_refusal_of_the_directory_repeats_no_name() {
 	ctl put closed/a 1
 	watching_as_nobody closed
@@ -318,6 +337,7 @@ run_cases \
 	links_are_followed \
 	a_refusal_of_the_value_ends_no_watch \
 	a_value_is_read_in_pieces \
+	pieces_of_two_versions_are_not_joined \
 	a_refusal_of_the_directory_repeats_no_name \
 	a_new_mode_or_owner_is_a_change \
 	a_missing_directory_is_named_once \
