@@ -102,6 +102,9 @@ void comparison_differs_frame(struct node *n, const Wire__SliceDiffers *w)
 			w->index, w->n_nodes, standing == STANDING_OUTVOTED);
 		report(n);
 	}
+	if (standing == STANDING_OUTVOTED) {
+		node_leave_leadership(n, 0); /* its snapshots would spread the damage */
+	}
 }
 
 /* --- one slice ------------------------------------------------------------------------------ */

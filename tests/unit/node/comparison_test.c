@@ -80,6 +80,19 @@ static void all_nodes_name_the_odd_server_whoever_has_asked(void **state)
 	}
 }
 
+static void an_odd_leader_steps_down(void **state)
+{
+	struct world *w = *state;
+
+	change_value(w, 1);
+	compare(w, 2);
+	assert_int_not_equal(settled_leader(w), 1);
+	elect(w, 1);
+	pass_coarsely(w, REPEAT_MS + 5000);
+	assert_int_not_equal(settled_leader(w), 1);
+	assert_detail(w, 1, "values");
+}
+
 static void two_servers_cannot_tell_which_is_odd_until_a_third_is_back(void **state)
 {
 	struct world *w = *state;
@@ -208,6 +221,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(all_nodes_name_the_odd_server_whoever_has_asked),
+		TEST(an_odd_leader_steps_down),
 		TEST(two_servers_cannot_tell_which_is_odd_until_a_third_is_back),
 		TEST(a_server_that_is_known_to_be_odd_accuses_nobody),
 		TEST(silence_neither_raises_the_problem_nor_ends_it),
