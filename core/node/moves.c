@@ -92,11 +92,13 @@ static int keep(struct node *n, const struct raft_server *row, bool must_save)
 
 static void end_as_old_copy(struct node *n, const char *addr)
 {
-	char text[RAFT_ADDR_MAX + 192];
+	char text[RAFT_ADDR_MAX + 320];
 
 	(void)snprintf(text, sizeof text,
-		"this is a copy of node %" PRIu64 ", which has moved to %s with its directory. To "
-		"make this machine a new node, empty the directory here, and let it join",
+		"this is a copy of node %" PRIu64 ", which has moved to %s with its directory. If "
+		"you have not moved it, a clone has taken its place: keep this directory, and stop "
+		"the clone. To make this machine a new node, move the directory aside, and let it "
+		"join",
 		n->o.raft.id, addr);
 	n->failed = true;
 	n->env->condemn(n->env->ctx);
