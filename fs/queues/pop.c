@@ -501,15 +501,17 @@ static void batched(void *arg)
 	serve(h);
 }
 
-/* Asks for as many further messages as fit into the read. */
+/* Asks for as many further messages as fit into the read. A large one must stay short, or the
+ * kernel would ask for its next piece, and so finish the batch. */
 static void ask_batch(struct queue_handle *h, const struct queue_read *r)
 {
+	const size_t room = r->size - (r->size > QUEUE_PIECE_BYTES);
 	struct core_message m;
 
 	h->batched = true;
-	if (!r->packet && core_pop_message(h->fs->o.core, h->items->pop, &m) && m.len < r->size) {
-		h->batch = core_pop_more(h->fs->o.core, h->items->pop, BATCH_MAX - 1,
-			r->size - m.len - 1, batched, h);
+	if (!r->packet && core_pop_message(h->fs->o.core, h->items->pop, &m) && m.len < room) {
+		h->batch = core_pop_more(
+			h->fs->o.core, h->items->pop, BATCH_MAX - 1, room - m.len - 1, batched, h);
 	}
 }
 

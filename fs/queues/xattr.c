@@ -65,8 +65,8 @@ static const struct queue_setting *setting_of(enum queue_xattr x)
 							 : NULL;
 }
 
-/* The description that has a message in flight; NULL: none. If several of NAME@ack share the inode,
- * as behind a bind mount of that file, the kernel does not say which one is meant. */
+/* The description that has a message in flight; NULL: none. If several share the inode, as behind a
+ * bind mount of the file, the kernel does not say which one is meant. */
 static struct queue_handle *reader_of(const struct queue_inode *q)
 {
 	struct queue_handle *h, *found = NULL;
@@ -76,7 +76,7 @@ static struct queue_handle *reader_of(const struct queue_inode *q)
 			continue;
 		}
 		if (found != NULL) {
-			return queue_needs_ack(h) ? NULL : found;
+			return NULL;
 		}
 		found = h;
 	}

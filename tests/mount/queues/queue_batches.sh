@@ -86,6 +86,27 @@ a_read_has_whole_lines_which_fail_together() {
 	wait_until 10 failures_are lines 0
 }
 
+# Checks J5. The kernel splits a read at 256 pages, which these lines would fill exactly. A mapping is aligned.
+a_read_of_several_mebibytes_is_one_batch() {
+	seq -f %0511g 3000 >"$(queue 1 wide)"
+	expect_status 3 python3 -c 'import mmap, os, sys
+os.readv(os.open(sys.argv[1], os.O_RDONLY), [mmap.mmap(-1, 4 << 20)])
+sys.exit(3)' "$(queue 1 wide@batch)"
+	wait_until 10 attr_is 1 wide inflight 0
+	expect_equal 3000 "$(wc -l <"$(queue 1 wide@peek)")" "the jobs"
+	rm "$(queue 1 wide)"
+}
+
+a_nack_that_may_mean_either_of_two_jobs_is_refused() {
+	printf '%s\n' a b >"$(queue 1 shared)"
+	exec 3<"$(queue 1 shared)"
+	exec 4</dev/fd/3 # like a bind mount, this shares the inode
+	read -r _ <&3
+	read -r _ <&4
+	expect_failure setfattr -n user.coordfs.nack -v 0 /dev/fd/4
+	failures_are shared "0 0"
+}
+
 # The reader is a process of its own: all others that had the file open would wait for the node when they close it.
 a_batch_stays_with_its_reader_when_coordd_is_replaced() {
 	in_new_dir
@@ -114,4 +135,6 @@ run_cases \
 	a_line_of_a_slow_list_does_not_wait_for_the_next \
 	a_list_fills_a_queue_up_to_its_limit \
 	a_read_has_whole_lines_which_fail_together \
+	a_read_of_several_mebibytes_is_one_batch \
+	a_nack_that_may_mean_either_of_two_jobs_is_refused \
 	a_batch_stays_with_its_reader_when_coordd_is_replaced
