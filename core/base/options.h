@@ -46,6 +46,7 @@ struct node_options {
 	struct backlog_limits backlog; /* default, all 0: as fits snapshot_log_bytes */
 	const char *version;
 	const char *host;        /* for reports; default "" */
+	uint64_t boot;           /* differs between machines, and between their boots */
 	const char *commit;      /* of the sources; NULL: unknown */
 	struct took *took;       /* TOOK_MAX_ histograms, borrowed; NULL: nothing is measured */
 	struct guesses *guesses; /* borrowed; NULL: they are not counted */

@@ -31,12 +31,12 @@ uint64_t machine_id(const struct node *n, uint64_t node, uint64_t machine)
 	return is_named(n, machine) ? machine : node;
 }
 
-/* A client gets a new number with each start, so it is known by its host name, as a worker that
- * comes over TCP is. */
+/* A client gets a new number with each start, so it is known by its host name. The boot tells
+ * clones with one name apart. */
 uint64_t machine_of_worker(const struct node *n, uint64_t machine)
 {
 	if (machine == 0 && n->o.client && n->o.host[0] != '\0') {
-		return XXH3_64bits(n->o.host, strlen(n->o.host));
+		return XXH3_64bits_withSeed(n->o.host, strlen(n->o.host), n->o.boot);
 	}
 	return machine;
 }

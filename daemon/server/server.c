@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include <xxhash.h>
 
 #include "common/format.h"
 #include "common/reserve.h"
@@ -29,6 +30,7 @@
 #include "daemon/net/members_http.h"
 #include "daemon/net/peers/peers.h"
 #include "daemon/net/redis/redis.h"
+#include "daemon/disk/mapped.h"
 #include "daemon/disk/snapshots/snapshots.h"
 #include "daemon/disk/space.h"
 #include "daemon/server/start.h"
@@ -679,6 +681,7 @@ int server_open(uv_loop_t *loop, const struct server_options *o, const struct se
 	struct server **ret_server, char *err, size_t err_size)
 {
 	struct server *s = xcalloc(1, sizeof *s);
+	char boot[BOOT_ID_LEN];
 	int rc;
 
 	heap_init();
@@ -689,6 +692,8 @@ int server_open(uv_loop_t *loop, const struct server_options *o, const struct se
 	server_add_clients_to_env(s);
 	(void)gethostname(s->host, sizeof s->host); /* it fits */
 	s->o.node.host = s->host;
+	read_boot_id(boot);
+	s->o.node.boot = XXH3_64bits(boot, sizeof boot);
 	s->o.node.client = o->connect != NULL;
 	rc = s->o.node.client ? open_client(s, err, err_size) : open_member(s, err, err_size);
 	if (rc < 0) {

@@ -393,16 +393,17 @@ static void a_retry_avoids_the_machine_and_not_the_node_that_served_it(void **st
 	assert_has(w, 2, &other, "job", 2);
 }
 
-/* Checks J48. */
+/* Checks J48. The good client is a clone with the same name. */
 static void a_client_stays_the_same_machine_across_a_restart(void **state)
 {
 	struct world *w = *state;
 	const uint64_t before = 4, after = 5, good = 6;
 	struct one busy, broken;
 
-	w->options.host = "good";
+	w->options.host = "clone";
+	w->options.boot = 1;
 	start_client(w, good, 1);
-	w->options.host = "broken";
+	w->options.boot = 2;
 	start_client(w, before, 1);
 	pass(w, 1000);
 	is_busy(w, good, &busy);
