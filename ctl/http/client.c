@@ -463,7 +463,7 @@ static void set_limits(struct transfer *t, const struct retry *r, uint64_t wait_
 	x->slow_ms = slow_ms != 0 ? now_ms + x->allowed_ms : 0;
 	if (call->piece != NULL) {
 		t->on_second = on_second;
-	} else if (call->may_trickle && x->client->is_url) {
+	} else if (call->may_trickle && x->client->is_url && call->deadline_ms != CALL_NEVER) {
 		x->silence_ms = MAX(call->deadline_ms, r->began_ms + 1) - r->began_ms;
 		x->end_ms = end_ms;
 		end_ms = CALL_NEVER;

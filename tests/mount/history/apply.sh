@@ -253,6 +253,18 @@ a_watch_sees_a_link_switch_between_values_of_one_step() {
 	jobs -p | xargs kill
 }
 
+a_watch_at_a_url_reads_a_large_value() {
+	in_new_dir
+	mkdir conf && head -c 2200000 /dev/zero >conf/model
+	ctl apply conf afar
+	coordctl --url "$(url 2)" watch -c afar/model -- wc -c >sizes &
+	wait_until 10 lines_are sizes 2200000
+	echo >>conf/model
+	ctl apply conf afar
+	wait_until 10 lines_are sizes "2200000 2200001"
+	kill $!
+}
+
 a_team_deploys_and_undoes_with_its_token() {
 	local -a far=(coordctl --url "$(all_urls)" --token-file team.key)
 	local at
@@ -432,6 +444,7 @@ run_cases \
 	a_value_that_is_rewritten_all_the_time_holds_nothing_up \
 	a_watch_runs_once_and_goes_on \
 	a_watch_sees_a_link_switch_between_values_of_one_step \
+	a_watch_at_a_url_reads_a_large_value \
 	a_team_deploys_and_undoes_with_its_token \
 	a_restore_goes_back_and_can_be_taken_back \
 	the_undo_of_the_guide_works_in_a_full_history_and_spares_what_is_erased \
