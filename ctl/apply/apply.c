@@ -192,27 +192,65 @@ static void await_next_try(struct apply *a, const struct answer *refusal)
 	}
 }
 
+/* The directory that has the key. NULL: it is not in the tree. */
+static const struct tree_entry *parent_of(const struct tree *t, const char *key)
+{
+	CLEANUP(freep) char *path = xstrdup(key);
+	char *slash = strrchr(path, '/');
+	const struct tree_entry *e;
+
+	if (slash == NULL) {
+		return NULL;
+	}
+	*slash = '\0';
+	e = tree_find(t, path);
+	return e != NULL && e->type == TREE_DIRECTORY ? e : NULL;
+}
+
+/* The group of a new entry with this key, if the commit sets none. A directory that the commit
+ * makes counts with its wanted group: if it gets another one, the warning is due anyway. */
+static uint32_t default_gid(const struct apply *a, const char *key)
+{
+	const struct tree_entry *dir = parent_of(&a->present, key);
+
+	if (dir == NULL) {
+		dir = parent_of(&a->wanted, key);
+	}
+	return dir != NULL && (dir->mode & S_ISGID) != 0 ? dir->gid : getegid();
+}
+
 /* Would the entry get another owner than the plan wants, if the commit sets none? At a URL, the
  * node does not know the local user. */
-static bool needs_owner(const struct plan_change *c, bool is_at_url)
+static bool needs_owner(const struct apply *a, const struct plan_change *c, bool is_at_url)
 {
 	const bool inherits = c->present != NULL && c->present->type == c->wanted->type &&
 			      c->wanted->type != TREE_LINK;
 
-	return inherits || is_at_url || c->wanted->uid != geteuid() || c->wanted->gid != getegid();
+	return inherits || is_at_url || c->wanted->uid != geteuid() ||
+	       c->wanted->gid != default_gid(a, c->wanted->key);
 }
 
-/* Go on without owners. false: the plan sets none, so they are not the cause of a refusal. */
-static bool give_up_owners(struct apply *a, const struct answer *refusal)
+/* Go on without the attributes that only root may set. false: the plan sets none, so they are not
+ * the cause of the refusal. */
+static bool give_up_privileges(struct apply *a, const struct answer *refusal)
 {
+	bool has_given_up = false;
+
 	for (const struct plan_change *c = a->plan.changes; c < a->plan.changes + a->plan.n_changes;
 		c++) {
 		if (c->sets_owner) {
 			a->rules.owners = false;
-			a->lacks_owners = a->lacks_owners || needs_owner(c, refusal->node != 0);
+			a->lacks_owners = a->lacks_owners || needs_owner(a, c, refusal->node != 0);
+			has_given_up = true;
+		}
+		if (c->sets_mode && c->wanted->type == TREE_VALUE &&
+			c->wanted->mode > ACCESSPERMS) {
+			a->wanted.entries[c->wanted - a->wanted.entries].mode &= ACCESSPERMS;
+			a->lacks_setid = true;
+			has_given_up = true;
 		}
 	}
-	return !a->rules.owners;
+	return has_given_up;
 }
 
 bool apply_commit(struct apply *a)
@@ -227,8 +265,8 @@ bool apply_commit(struct apply *a)
 		await_next_try(a, &answer);
 		return false;
 	}
-	if (answer_says(&answer, "forbidden") && a->rules.owners && a->owners_are_optional &&
-		give_up_owners(a, &answer)) {
+	if (answer_says(&answer, "forbidden") && a->moment != NULL &&
+		give_up_privileges(a, &answer)) {
 		return false;
 	}
 	remote_need(a->client, &answer, key_of(a, &answer));
@@ -303,6 +341,12 @@ void apply_print(const struct apply *a, const char *before)
 		(void)fputs(
 			"coordctl: warning: owners are not restored, nor are groups, because that "
 			"takes root or an admin token without limits\n",
+			stderr);
+	}
+	if (a->lacks_setid) {
+		(void)fputs(
+			"coordctl: warning: the set-id and sticky bits of values are not restored, "
+			"because that takes root or an admin token without limits\n",
 			stderr);
 	}
 }

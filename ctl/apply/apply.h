@@ -13,7 +13,7 @@
 #include "ctl/ctl.h"
 #include "ctl/http/client.h"
 
-/* The caller sets the fields up to `owners_are_optional`, and the rest to zeros. */
+/* The caller sets the fields up to `moment`, and the rest to zeros. */
 struct apply {
 	const struct ctl *ctl; /* borrowed, like the next two */
 	struct client *client;
@@ -21,11 +21,14 @@ struct apply {
 	struct tree wanted; /* owned */
 	struct plan_rules rules;
 	bool keeps_setgid;
-	bool owners_are_optional; /* a user who may not set them gets a warning */
+	/* Borrowed: the source of a restore; otherwise NULL. A restore only warns of the attributes
+	 * that the user may not set. */
+	const char *moment;
 
 	struct tree present; /* owned, like the plan */
 	struct plan plan;
-	bool lacks_owners; /* that warning is due */
+	bool lacks_owners; /* that warning is due, like the next */
+	bool lacks_setid;
 	unsigned n_failed; /* tries */
 	uint64_t until_ms; /* by ctl_now_ms(): no further one begins after this */
 };

@@ -127,7 +127,7 @@ int restore_run(const struct ctl *ctl)
 	CLEANUP(client_freep) struct client *c = client_new(ctl->socket);
 	CLEANUP(apply_fini)
 	struct apply a = {ctl, c, key, past_tree_read(c, key, moment),
-		{.deletes = true, .owners = true}, .owners_are_optional = true};
+		{.deletes = true, .owners = true}, .moment = moment};
 	uint64_t after_us = 0;
 	bool changes;
 
@@ -147,7 +147,7 @@ int restore_run(const struct ctl *ctl)
 	apply_print(&a, NULL);
 	if (a.plan.n_changes > 0) {
 		foretell_undo(&a);
-	} else if (a.plan.n_spared == 0 && !a.lacks_owners) {
+	} else if (a.plan.n_spared == 0 && !a.lacks_owners && !a.lacks_setid) {
 		(void)fprintf(stderr, "coordctl: %s is as it was at that moment\n", shown);
 	}
 	return CTL_OK;

@@ -390,7 +390,12 @@ users_are_not_stuck_with_the_modes_of_their_own_trees() {
 	chmod 4755 "$(value 1 modes/tool)" && sync "$(value 1 modes/tool)"
 	at=$(last_moment modes)
 	ctl rm modes/tool
-	changes_nothing 'modes/tool: .*set-id' as 4001 coordctl history --restore "$at" modes/
+	prints "created modes/tool" as 4001 coordctl history --restore "$at" modes/ 2>"$work/error"
+	grep 'warning: the set-id' "$work/error"
+	expect_equal 755 "$(stat -c %a "$(value 2 modes/tool)")" "the mode"
+	as 4001 coordctl put --replace modes/tool 2
+	prints "replaced modes/tool" as 4001 coordctl history --restore "$at" modes/ 2>"$work/error"
+	grep 'warning: the set-id' "$work/error"
 }
 
 directories_keep_and_inherit_the_bit_for_their_group() {
@@ -402,6 +407,24 @@ directories_keep_and_inherit_the_bit_for_their_group() {
 	expect_equal 4002 "$(find "$(value 2 group)" -printf '%G\n' | sort -u)" "the groups"
 	expect_equal 2755 "$(find "$(value 2 group)" -type d -printf '%m\n' | sort -u)" "the modes"
 	prints "" as 4001 coordctl apply conf group
+}
+
+a_restore_warns_if_a_directory_gives_its_group() {
+	local at key
+	install -d -o 4001 -g 4002 -m 2755 "$(value 1 shared)"
+	as 4001 coordctl history --keep 1h shared/
+	for key in usual dir/usual secret dir/secret; do
+		as 4001 coordctl put shared/$key x
+		[[ $key == *usual ]] || { chgrp 4001 "$(value 1 shared/$key)" && sync "$(value 1 shared/$key)"; }
+		at=$(last_moment shared)
+		rm -r "$(value 1 "shared/${key%/*}")"
+		as 4001 coordctl history --restore "$at" shared/ 2>"$work/error"
+		if [[ $key == *usual ]]; then
+			expect_failure grep 'coordctl: warning' "$work/error"
+		else
+			grep 'nor are groups' "$work/error"
+		fi
+	done
 }
 
 a_dry_run_says_what_cannot_be_taken_back() {
@@ -452,5 +475,6 @@ run_cases \
 	a_crash_leaves_the_old_tree_or_the_new_one_and_nothing_staged \
 	users_are_not_stuck_with_the_modes_of_their_own_trees \
 	directories_keep_and_inherit_the_bit_for_their_group \
+	a_restore_warns_if_a_directory_gives_its_group \
 	a_dry_run_says_what_cannot_be_taken_back \
 	both_work_with_redis
