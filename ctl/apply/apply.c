@@ -136,6 +136,19 @@ static struct answer send_part(struct client *c, cJSON *body, uint64_t node)
 	return answer;
 }
 
+/* A time such as "10m ago" would mean a later moment in a second run. */
+static void note_unknown_outcome(const struct apply *a)
+{
+	if (a->moment == NULL) {
+		ctl_progress("all changes are made, or none: run the command again");
+	} else {
+		ctl_progress("all changes are made, or none: run the command again with "
+			     "'--restore %s'. To take them back, restore the moment that "
+			     "'coordctl history' lists under BEFORE",
+			a->moment);
+	}
+}
+
 /* Returns the answer to the last part, or to the first one that has failed. */
 static struct answer send_parts(struct apply *a)
 {
@@ -156,7 +169,7 @@ static struct answer send_parts(struct apply *a)
 		answer = send_part(a->client, body, node);
 	} while (!is_last && answer.status == 200 && answer.json != NULL);
 	if (is_last && answer.result == CALL_UNKNOWN) {
-		ctl_progress("all changes are made, or none: run the command again");
+		note_unknown_outcome(a);
 	} else if (!is_last && answer.status == 200) {
 		ctl_fail(CTL_FAILED, ANSWER_UNKNOWN);
 	}

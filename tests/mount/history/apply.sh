@@ -328,6 +328,43 @@ a_restore_goes_back_and_can_be_taken_back() {
 	expect_status 2 ctl history --dry-run past/
 }
 
+# The proxy passes on all requests, and loses the answers to commits.
+a_restore_of_unknown_outcome_names_its_moment() {
+	local at proxy
+	in_new_dir
+	ctl put unknown/v good
+	ctl history --keep 1h unknown/
+	(umask 077 && ctl token --http --name unknown >key)
+	python3 - "$(url 1)" >port <<-'PYTHON' &
+		import http.client, http.server, sys
+		class Proxy(http.server.BaseHTTPRequestHandler):
+		    def do_POST(self):
+		        node = http.client.HTTPConnection(sys.argv[1].removeprefix("http://"))
+		        node.request(self.command, self.path, self.rfile.read(int(self.headers.get("Content-Length", 0))) or None,
+		                     {"Authorization": self.headers["Authorization"]})
+		        answer = node.getresponse()
+		        body = answer.read()
+		        self.send_response_only(502 if self.path == "/cache/commit" else answer.status)
+		        for header in answer.getheaders():
+		            self.send_header(*header)
+		        self.end_headers()
+		        self.wfile.write(body)
+		    do_GET = do_HEAD = do_POST
+		server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Proxy)
+		print(server.server_port, flush=True)
+		server.serve_forever()
+	PYTHON
+	proxy=$!
+	wait_until 10 test -s port
+	wait_until 10 ctl get --at '1s ago' unknown/v
+	expect_status 125 coordctl --url "http://127.0.0.1:$(<port)" --token-file key history --restore '1s ago' unknown/ 2>error
+	kill $proxy
+	at=$(sed -n "s/.*again with '--restore \([^']*\)'.*/\1/p" error)
+	ctl put unknown/v bad
+	prints "replaced unknown/v" ctl history --restore "${at:?}" unknown/
+	expect_equal good "$(ctl get unknown/v)" "the value"
+}
+
 # The undo makes more entries than the history has room for. Checks V43.
 the_undo_of_the_guide_works_in_a_full_history_and_spares_what_is_erased() {
 	local at undo
@@ -470,6 +507,7 @@ run_cases \
 	a_watch_at_a_url_reads_a_large_value \
 	a_team_deploys_and_undoes_with_its_token \
 	a_restore_goes_back_and_can_be_taken_back \
+	a_restore_of_unknown_outcome_names_its_moment \
 	the_undo_of_the_guide_works_in_a_full_history_and_spares_what_is_erased \
 	the_owner_of_a_directory_restores_it_without_owners \
 	a_crash_leaves_the_old_tree_or_the_new_one_and_nothing_staged \
