@@ -11,6 +11,7 @@
 #include "include/coordfs/cache/commit.h"
 #include "ctl/advice.h"
 #include "ctl/apply/apply.h"
+#include "ctl/apply/remote.h"
 #include "ctl/history/past.h"
 #include "ctl/history/past_tree.h"
 #include "ctl/history/room.h"
@@ -119,6 +120,31 @@ static void foretell_undo(const struct apply *a)
 	}
 }
 
+static bool has_type(const struct tree *t, const char *key, enum tree_type type)
+{
+	const struct tree_entry *e = tree_find(t, key);
+
+	return e != NULL && e->type == type;
+}
+
+static bool is_or_was(const struct apply *a, enum tree_type type)
+{
+	return has_type(&a->present, a->key, type) || has_type(&a->wanted, a->key, type);
+}
+
+/* A link with a slash behind it stands for its target, which a restore does not reach. */
+static void refuse_link_as_directory(const struct apply *a)
+{
+	const char *operand = a->ctl->operands[0];
+
+	if (operand[strlen(operand) - 1] == '/' && is_or_was(a, TREE_LINK) &&
+		!is_or_was(a, TREE_DIRECTORY)) {
+		remote_fail(a->key,
+			"a symbolic link is not followed: name its target, or leave out the "
+			"slash to restore the link itself");
+	}
+}
+
 int restore_run(const struct ctl *ctl)
 {
 	const char *moment = past_moment(ctl, "--restore");
@@ -133,6 +159,7 @@ int restore_run(const struct ctl *ctl)
 
 	do {
 		apply_compare(&a);
+		refuse_link_as_directory(&a);
 		changes = a.plan.n_changes > 0 && !ctl->dry_run;
 		after_us = changes ? newest_us(&a) : 0;
 	} while (!apply_commit(&a));

@@ -319,6 +319,10 @@ a_restore_goes_back_and_can_be_taken_back() {
 	ctl_on c1 history --restore "$at" past
 	are_equal good "$(value 3 past)"
 
+	ln -s sub "$(value 1 past/current)"
+	changes_nothing 'past/current: a symbolic link is not followed' ctl history --restore "$at" past/current/
+	changes_nothing 'past/current: a symbolic link is not followed' ctl history --restore now past/current/
+	prints "removed past/current" ctl history --restore "$at" past/current
 	changes_nothing 'does not reach back' ctl history --restore '1 hour ago' past/
 	expect_status 1 ctl history --restore now common
 	expect_status 2 ctl history --restore yesterday past/ 2>"$work/error"
