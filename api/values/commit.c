@@ -276,8 +276,7 @@ struct core_commit_user api_commit_user(const struct api *a, const struct http_r
 		.gid = user.gid,
 		.mode = api_file_mode(user),
 		.bearer = user.bearer,
-		.privileged = api_is_privileged(user),
-		.is_operator = commit_is_of_operator(a, r)};
+		.privileged = api_is_privileged(user)};
 }
 
 static void begin(struct api_commit *c)

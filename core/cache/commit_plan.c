@@ -392,15 +392,12 @@ static void plan_kept_dir(struct planner *p, const struct commit_change *c, cons
 	p->wire.attrs[p->wire.n_attrs++] = w;
 }
 
-/* A value that keeps its owner is as good as written in place. That owner could read a value that
- * was meant for the mode of the write. */
+/* A value that keeps its owner is as good as written in place, and a mode needs the right to
+ * chmod(2). */
 static bool may_inherit(
 	const struct planner *p, const struct commit_change *c, struct core_cache_attr old)
 {
-	const struct core_commit_user *user = &p->commit->user;
-
-	return (owns(p, old) || may(p, old, 02)) &&
-	       ((c->set & CORE_CACHE_SET_MODE) == 0 || old.uid == user->uid || user->is_operator);
+	return owns(p, old) || (may(p, old, 02) && (c->set & CORE_CACHE_SET_MODE) == 0);
 }
 
 /* `old`: what is replaced; NULL: nothing. */

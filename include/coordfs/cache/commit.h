@@ -25,10 +25,9 @@ struct core_commit;
 
 struct core_commit_user {
 	uint32_t uid, gid;
-	uint32_t mode;    /* of new values. Directories also get the bits 0111 */
-	uint64_t bearer;  /* as in struct core_cache_change */
-	bool privileged;  /* may replace any value, and leaves its set-id bits */
-	bool is_operator; /* may also give a mode to the value of another user */
+	uint32_t mode;   /* of new values. Directories also get the bits 0111 */
+	uint64_t bearer; /* as in struct core_cache_change */
+	bool privileged; /* may replace and chmod any value, and leaves its set-id bits */
 	/* Do the mode and the owner give the user `right`, a sum of 4, 2 and 1? `arg`: that of
 	 * core_commit_run(). */
 	bool (*may)(void *arg, const struct core_cache_attr *attr, uint32_t right);

@@ -280,6 +280,9 @@ a_team_deploys_and_undoes_with_its_token() {
 	"${far[@]}" history --restore "$at" team/
 	echo 100 >conf/limit
 	are_equal conf "$(value 2 team)"
+	chown 4001 conf/limit "$(value 1 team/limit)" && chmod 600 conf/limit
+	prints "attributes team/limit" "${far[@]}" apply conf team
+	are_equal conf "$(value 2 team)"
 	changes_nothing . "${far[@]}" apply conf others
 }
 
