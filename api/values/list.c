@@ -178,6 +178,10 @@ static void add(void *survey, const struct core_cache_entry *e)
 			charge(s, ENTRY_COST);
 			add_details(s, e->file);
 		}
+		if (e->directory && e->file != 0 && s->listing->recursive &&
+			!may_read(s->listing, e->file)) {
+			json_bool(&s->json, "closed", true);
+		}
 		json_close(&s->json, '}');
 	}
 }

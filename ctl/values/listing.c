@@ -20,6 +20,7 @@ struct entry {
 	uint64_t access;   /* a hash of that field; 0: not known, as an older node has none */
 	uint64_t access_changes;
 	bool has_new_access; /* since the last listing_forget_changes() */
+	bool is_marked;
 	struct entry *dir, *children;
 	struct entry *prev, *next;                 /* dir->children, unless the name is gone */
 	struct entry *touched_prev, *touched_next; /* listing->touched; NULL: not on it */
@@ -135,6 +136,17 @@ void listing_update(struct listing *l, const cJSON *answer)
 	}
 	free(l->cursor);
 	l->cursor = xstrdup(ctl_text(answer, "cursor"));
+}
+
+bool listing_mark(struct listing *l, const char *name)
+{
+	struct entry *e = find(l, name, strlen(name));
+
+	if (e == NULL || e->is_marked) {
+		return false;
+	}
+	e->is_marked = true;
+	return true;
 }
 
 const char *listing_cursor(const struct listing *l)

@@ -14,6 +14,8 @@ struct listing;
 struct listing *listing_new(void);
 /* A refusal empties the listing. */
 void listing_update(struct listing *l, const cJSON *answer);
+/* Mark a name, until it is removed. false: it has the mark already, or is not listed. */
+bool listing_mark(struct listing *l, const char *name);
 /* For the next request. */
 const char *listing_cursor(const struct listing *l);
 /* The same as a node gives for the whole listing. */

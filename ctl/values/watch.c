@@ -17,6 +17,7 @@
 #include "include/coordfs/core.h"
 #include "ctl/ctl.h"
 #include "ctl/http/pages.h"
+#include "ctl/table.h"
 #include "ctl/values/listing.h"
 #include "ctl/values/pieces.h"
 #include "ctl/run/run.h"
@@ -93,6 +94,24 @@ static bool is_refusal(const struct answer *a)
 	return a->status != 200 && !answer_says(a, status_name(ST_NOT_FOUND));
 }
 
+/* Warn once of each subdirectory that the user may not list. */
+static void warn_of_closed(const struct watch *w, const cJSON *page)
+{
+	const cJSON *row;
+
+	cJSON_ArrayForEach(row, cJSON_GetObjectItemCaseSensitive(page, "entries"))
+	{
+		if (ctl_is(row, "closed") && listing_mark(w->listing, ctl_text(row, "name"))) {
+			CLEANUP(freep) char *name = table_text(ctl_text(row, "name"), true);
+
+			(void)fprintf(stderr,
+				"coordctl: warning: %s%s%s: the watch misses changes in this "
+				"directory while you may not list it\n",
+				w->key, w->key[0] != '\0' ? "/" : "", name);
+		}
+	}
+}
+
 /* Bring the listing up to date. Returns its last page. */
 static struct answer ask_for_listing(
 	const struct watch *w, const struct sight *since, uint64_t wait_ms)
@@ -106,6 +125,7 @@ static struct answer ask_for_listing(
 		client_need_status(w->client, &p.page);
 		if (!is_refusal(&p.page)) {
 			listing_update(w->listing, p.page.json);
+			warn_of_closed(w, p.page.json);
 		}
 	}
 	last = p.page;

@@ -127,6 +127,21 @@ a_refusal_of_the_directory_repeats_no_name() {
 	sees "a b"
 }
 
+a_subdirectory_that_cannot_be_listed_is_named_once() {
+	mkdir -p "$cache"/partly/{early,late}
+	chmod 711 "$cache/partly/early"
+	watching_as_nobody partly
+	sees "early late"
+	grep 'warning: partly/early: the watch misses' said
+	expect_failure grep partly/late said
+	chmod 700 "$cache"/partly/{early,late}
+	wait_until 10 grep 'warning: partly/late: the watch misses' said
+	expect_equal 1 "$(grep -c partly/early said)" "the warnings"
+	ctl put partly/late/v 1
+	chmod 755 "$cache/partly/late"
+	wait_until 10 grep -x late/v seen
+}
+
 a_new_mode_or_owner_is_a_change() {
 	local node key change runs
 	local -a changes=("chmod 600 v" "chmod 640 ../link")
@@ -339,6 +354,7 @@ run_cases \
 	a_value_is_read_in_pieces \
 	pieces_of_two_versions_are_not_joined \
 	a_refusal_of_the_directory_repeats_no_name \
+	a_subdirectory_that_cannot_be_listed_is_named_once \
 	a_new_mode_or_owner_is_a_change \
 	a_missing_directory_is_named_once \
 	a_directory_is_watched \
