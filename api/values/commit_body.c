@@ -175,6 +175,14 @@ static bool read_key(const struct reader *r, const struct fields *f, struct core
 	return is_valid;
 }
 
+/* A null, as jq gives for a missing field, would drop a check. */
+static bool is_not_null(const struct reader *r, const struct fields *f, const char *field)
+{
+	return !cJSON_IsNull(cJSON_GetObjectItemCaseSensitive(f->tree, field)) ||
+	       bad_field(r, field,
+		       FORMAT(100, "'%s' is null: give a number, or leave it out", field));
+}
+
 static bool read_condition(const struct reader *r, const struct fields *f, struct commit_entry *e)
 {
 	struct core_commit_condition *c = &e->condition;
@@ -187,7 +195,8 @@ static bool read_condition(const struct reader *r, const struct fields *f, struc
 	if (!c->has_version && !c->has_names) {
 		return bad_field(r, "version", "'version' is missing: give it, or 'names'");
 	}
-	return read_key(r, f, &c->key) && api_rules_allow_lookup(r->api, r->request, c->key);
+	return is_not_null(r, f, "version") && is_not_null(r, f, "names") &&
+	       read_key(r, f, &c->key) && api_rules_allow_lookup(r->api, r->request, c->key);
 }
 
 static bool read_removal(const struct reader *r, const struct fields *f, struct commit_entry *e)
@@ -336,7 +345,8 @@ static bool read_lock(const struct reader *r, struct span s)
 	if (r->body->more) {
 		return bad_field(r, r->member, "give it in the last part, which has no 'more'");
 	}
-	if (!read_flat(r, s, lock_rules, &f) || !api_lock_name(r->request, &f, &r->body->lock)) {
+	if (!read_flat(r, s, lock_rules, &f) || !is_not_null(r, &f, "token") ||
+		!api_lock_name(r->request, &f, &r->body->lock)) {
 		return false;
 	}
 	api_lease_ref(r->api, r->request, &f, &r->body->lease);
