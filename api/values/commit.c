@@ -9,10 +9,12 @@
  * A request that is the whole commit begins anew if a directory has come or gone meanwhile, or if
  * its staged values have gone with the session. The bytes of earlier parts are not kept for that.
  */
+#include <inttypes.h>
 #include <microhttpd.h>
 
 #include "api/leases/leases.h"
 #include "api/values/commit_body.h"
+#include "common/format.h"
 #include "daemon/server/start.h"
 
 /* These are arbitrary. */
@@ -151,6 +153,18 @@ static void refuse_unknown(struct http_request *r)
 		"its last part before, begin again, and send all parts to one node");
 }
 
+/* The machine may have gone meanwhile. */
+static void refuse_too_old(const struct api_commit *c)
+{
+	const struct core_commit_blocker old = core_commit_blocker(c->api->o.core);
+	const char *who = FORMAT(400, "%s %" PRIu64 "%s%s", old.is_client ? "client" : "server",
+		old.node, old.host[0] != '\0' ? " on " : "", old.host);
+
+	api_refuse(c->request, MHD_HTTP_CONFLICT, status_name(ST_TOO_OLD),
+		FORMAT(500, "%s runs a release without commits: upgrade all machines first",
+			old.node != 0 ? who : "a server or a client of the cluster"));
+}
+
 static void refuse_status(const struct api_commit *c, enum status st)
 {
 	if (st == ST_LOST && c->id != 0) {
@@ -163,10 +177,7 @@ static void refuse_status(const struct api_commit *c, enum status st)
 			"131072 "
 			"names on the ways to all keys");
 	} else if (st == ST_TOO_OLD) {
-		api_refuse(c->request, MHD_HTTP_CONFLICT, status_name(st),
-			"a server or a client of the cluster runs a release without commits: "
-			"upgrade all "
-			"machines first");
+		refuse_too_old(c);
 	} else {
 		api_refuse_status(c->request, st);
 	}

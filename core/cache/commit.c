@@ -21,16 +21,29 @@
 
 static void go_on(struct core_commit *c);
 
-bool core_commit_is_possible(struct core *core)
+struct core_commit_blocker core_commit_blocker(struct core *core)
 {
 	const struct node *n = node_of_core(core);
+	const uint64_t server = members_lacking(n, WIRE_FORMAT_COMMITS);
 	const struct session *s = state_n_clients(n->state) > 0 ? state_sessions(n->state) : NULL;
 
+	if (server != 0) {
+		return (struct core_commit_blocker){
+			server, false, state_member_host(n->state, server)};
+	}
 	while (s != NULL &&
 		(!s->client || state_member_applies(n->state, s->node) >= WIRE_FORMAT_COMMITS)) {
 		s = s->next;
 	}
-	return s == NULL && members_lacking(n, WIRE_FORMAT_COMMITS) == 0;
+	if (s != NULL) {
+		return (struct core_commit_blocker){s->node, true, s->host};
+	}
+	return (struct core_commit_blocker){.host = ""};
+}
+
+bool core_commit_is_possible(struct core *core)
+{
+	return core_commit_blocker(core).node == 0;
 }
 
 struct core_commit *core_commit_new(struct core *core, const struct core_commit_user *user)

@@ -63,7 +63,15 @@ struct core_commit_result {
 
 typedef void core_commit_fn(void *arg, const struct core_commit_result *result);
 
-/* Can all servers, and all clients that have a session, apply a commit? */
+struct core_commit_blocker {
+	uint64_t node; /* 0: there is none */
+	bool is_client;
+	const char *host; /* borrowed until the core's next step; empty: unknown */
+};
+
+/* A server, or a client with a session, that cannot apply a commit. */
+struct core_commit_blocker core_commit_blocker(struct core *c);
+/* Is there no such machine? */
 bool core_commit_is_possible(struct core *c);
 /* The author is that of CORE_ACT_AS(). */
 struct core_commit *core_commit_new(struct core *c, const struct core_commit_user *user);

@@ -300,20 +300,20 @@ a_protected_queue_stays_on_both_releases() {
 
 commit_pair() { post 1 /cache/commit '{"write":[{"key":"pair/a","value":"1"},{"key":"pair/b","value":"2"}]}' "$@"; } # CURL_OPTION...
 
-# refuses_commits MACHINE: beside this old one. A value is replaced all the same.
+# refuses_commits MACHINE PATTERN: beside this old one, which the message names. A value is replaced all the same.
 refuses_commits() {
 	runs "$1" old
-	answers 409 '.error == "too_old"' commit_pair
+	answers 409 ".error == \"too_old\" and (.message | test(\"$2\"))" commit_pair
 	absent "$(value "$1" pair)"
 	ctl new 1 put --replace swapped/v "for $1"
 	expect_equal "for $1" "$(<"$(value "$1" swapped/v)")" "the value"
 }
 
 # Checks V40.
-a_commit_waits_for_the_last_server() { refuses_commits 3; }
+a_commit_waits_for_the_last_server() { refuses_commits 3 '^server 3 '; }
 
 # Checks V40.
-a_commit_waits_for_the_last_client() { refuses_commits c1; }
+a_commit_waits_for_the_last_client() { refuses_commits c1 '^client [0-9]+ on '; }
 
 commits_begin_after_the_last_upgrade() { wait_until 20 commit_pair -f; }
 
