@@ -70,7 +70,7 @@ static bool answer_value(const struct history_call *c, const struct history_answ
 	if (!c->in_pieces && a->len < a->stat.size) {
 		api_refuse(c->request, MHD_HTTP_CONTENT_TOO_LARGE, "too_big",
 			"the value had more than 2 MiB, which is the limit over HTTP: read it "
-			"through a mount");
+			"in pieces with 'offset', or through a mount");
 		return true;
 	}
 	j = api_begin();

@@ -396,7 +396,7 @@ static void read_value(
 	if (v->offset == READOUT_WHOLE && info->size > API_BODY_MIB << 20) {
 		api_refuse(v->request, MHD_HTTP_CONTENT_TOO_LARGE, "too_big",
 			"the value has more than 2 MiB, which is the limit over HTTP: read it "
-			"through a mount");
+			"in pieces with 'offset', or through a mount");
 		value_free(v);
 	} else if (may(v, info, 04) && !waits(v, info, dir, name)) {
 		v->seen = core_data_ref(info->data);

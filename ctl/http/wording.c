@@ -49,6 +49,7 @@ static const struct phrase phrases[] = {
 	{"list it with /history/list", "list it with 'coordctl ls --at'"},
 	{"use its target, or read it with 'follow'", "use its target"},
 	{", which is the limit over HTTP", ""},
+	{"in pieces with 'offset', or ", ""},
 	{"Authorization: Bearer TOKEN is missing or wrong",
 		"the HTTP token is missing, wrong or revoked: give a valid one with --token-file"},
 	{"there is no such path: /openapi.json has them all",

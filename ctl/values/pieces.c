@@ -9,6 +9,8 @@
 #include "ctl/ctl.h"
 
 #define TRIES 5u /* arbitrary */
+#define KEEPS_CHANGING                                                                             \
+	"the value changes faster than its pieces can be read: stop its writer, or use a mount"
 
 /* Only the first piece waits for a change. */
 static struct answer read_piece(struct client *c, struct call call, size_t offset)
@@ -23,11 +25,24 @@ static struct answer read_piece(struct client *c, struct call call, size_t offse
 	return client_call(c, &call);
 }
 
+/* Make the text of the answer match its changed fields. */
+static void print_anew(struct answer *a)
+{
+	size_t text_len;
+
+	free(a->text);
+	a->text = cJSON_PrintUnformatted(a->json);
+	NEED_MEMORY(a->text != NULL);
+	text_len = strlen(a->text);
+	a->text = realloc(a->text, text_len + sizeof "\n");
+	NEED_MEMORY(a->text != NULL);
+	memcpy(a->text + text_len, "\n", sizeof "\n");
+}
+
 /* Encodes the bytes as a node would. A NUL follows them. */
 static void set_value(struct answer *a, const char *bytes, size_t len)
 {
 	CLEANUP(freep) char *encoded = NULL;
-	size_t text_len;
 
 	cJSON_DeleteItemFromObjectCaseSensitive(a->json, "value");
 	cJSON_DeleteItemFromObjectCaseSensitive(a->json, "encoding");
@@ -37,13 +52,7 @@ static void set_value(struct answer *a, const char *bytes, size_t len)
 		(void)body_add(a->json, "encoding", "base64");
 	}
 	(void)body_add(a->json, "value", encoded != NULL ? encoded : bytes);
-	free(a->text);
-	a->text = cJSON_PrintUnformatted(a->json);
-	NEED_MEMORY(a->text != NULL);
-	text_len = strlen(a->text);
-	a->text = realloc(a->text, text_len + sizeof "\n");
-	NEED_MEMORY(a->text != NULL);
-	memcpy(a->text + text_len, "\n", sizeof "\n");
+	print_anew(a);
 }
 
 /* Gives the answer with the first piece the whole value. false: a later piece was refused, or is of
@@ -84,6 +93,9 @@ struct answer pieces_read(struct client *c, const struct call *call)
 			a = first;
 			break;
 		}
+		cJSON_DeleteItemFromObjectCaseSensitive(a.json, "message");
+		(void)body_add(a.json, "message", KEEPS_CHANGING);
+		print_anew(&a);
 		answer_fini(&first);
 	}
 	cJSON_Delete(again.body);

@@ -110,7 +110,11 @@ pieces_of_two_versions_are_not_joined() {
 	done &
 	writer=$!
 	until is_gone $writer; do
-		! ctl get swapped >got || cmp -s a got || cmp b got
+		if ctl get swapped >got 2>error; then
+			cmp -s a got || cmp b got
+		else
+			expect_failure grep '2 MiB' error
+		fi
 	done
 	wait $writer
 	ctl get swapped | cmp - a
