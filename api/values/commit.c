@@ -124,11 +124,11 @@ static void refuse_miss(const struct api_commit *c, const struct core_commit_res
 			"the key is no directory, and a commit follows no symbolic link: to "
 			"replace it, also list it under 'remove'"},
 		[CORE_COMMIT_NOT_EMPTY] = {409, "not_empty",
-			"the key is a directory that the commit does not empty"},
+			"the key is a directory that the commit does not empty, or writes into: "
+			"remove all its names, or leave it out of 'remove'"},
 		[CORE_COMMIT_TWICE] = {400, "bad_field",
-			"a key is written twice, a directory is named after its content, or an "
-			"'offset' "
-			"is not the size of its value so far"},
+			"a key is written twice, a directory is named after its content or also "
+			"under 'remove', or an 'offset' is not the size of its value so far"},
 	};
 	struct json j = api_begin();
 
@@ -176,6 +176,11 @@ static void refuse_status(const struct api_commit *c, enum status st)
 			"16384 conditions, 4096 new names in one request, 256 MiB for a value, and "
 			"131072 "
 			"names on the ways to all keys");
+	} else if (st == ST_NO_SPACE) {
+		api_refuse(c->request, MHD_HTTP_INSUFFICIENT_STORAGE, status_name(st),
+			"a limit of the store or of your token is reached, or a disk is full: see "
+			"'coordctl status', and the quota in 'coordctl token list'. The parts "
+			"of an interrupted commit or apply count for another minute");
 	} else if (st == ST_TOO_OLD) {
 		refuse_too_old(c);
 	} else {
@@ -404,8 +409,8 @@ static struct api_commit *commit_new(struct api *a, struct http_request *r, bool
 	if (in_parts && (!may_open(a, r) || start_draw(&id, sizeof id) < 0 || id == 0 ||
 				TABLE_FIND(a->commits, id) != NULL)) {
 		api_refuse(r, MHD_HTTP_SERVICE_UNAVAILABLE, "busy",
-			"too many commits wait for a part at this node: end some, or ask another "
-			"node");
+			"too many commits wait for a part at this node: ask another node, or wait "
+			"a minute for the interrupted ones to end");
 		return NULL;
 	}
 	c = in_parts ? TABLE_NEW(a->commits, id, id) : xcalloc(1, sizeof *c);
