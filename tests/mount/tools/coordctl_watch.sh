@@ -101,8 +101,8 @@ a_value_is_read_in_pieces() {
 pieces_of_two_versions_are_not_joined() {
 	local name writer
 	in_new_dir
-	head -c 2200000 /dev/zero | tr '\0' a >a
-	tr a b <a >b
+	head -c 2200000 /dev/zero | tr '\0' x >a
+	tr x y <a >b
 	cp a "$cache/swapped"
 	for name in b a b a b a b a b a b a b a b a b a b a; do
 		cp $name "$cache/swapped.new" && mv "$cache"/swapped{.new,}
