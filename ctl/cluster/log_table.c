@@ -451,6 +451,14 @@ const struct log_row log_rows[] = {
 		"this client has tried all servers that it knows, and none has admitted it. "
 		"reason= is that of the last one. The client keeps trying",
 		.remedy_of = "no_server", .see = "reference/machines.md#clients"},
+	{"server.other_cluster", "warning",
+		"for a TTL, this client has reached no server of its cluster, but one of another "
+		"cluster that accepts its token, such as a restored one. The client now works "
+		"there",
+		"after a loss, do nothing. If the former cluster still runs, the two grant the "
+		"same "
+		"locks: revoke the token in the copy, and restart the client",
+		.see = "reference/recovery.md#two-clusters-with-the-same-tokens"},
 	{"session.lost", "warning",
 		"this machine has lost its session, and with it all its locks and messages in "
 		"flight. With why=lease-ran-out, no leader has answered for the TTL; "

@@ -26,13 +26,12 @@ struct check {
 	char fault[RAFT_ADDR_MAX + GREETING_REASON_MAX + 3];
 };
 
-static void on_admitted(
-	void *ctx, struct channel *c, const char *addr, uint64_t server, uint64_t took_ms)
+static void on_admitted(void *ctx, struct channel *c, const struct admission *by)
 {
 	struct check *check = ctx;
 
 	check->admitted = check->over = true;
-	check->server = server;
+	check->server = by->server;
 	channel_close(c);
 }
 

@@ -12,6 +12,7 @@
 #include "common/files.h"
 #include "common/format.h"
 #include "include/coordfs/cluster_time.h"
+#include "core/state/state.h"
 #include "daemon/net/clients/clients.h"
 #include "daemon/net/clients/uplink.h"
 #include "daemon/server/start.h"
@@ -30,6 +31,14 @@ static bool on_is_current(void *ctx)
 	struct node *n = ((struct server *)ctx)->node;
 
 	return node_lease_end(n) != 0 && core_time(node_core(n)).known;
+}
+
+/* A restore keeps the state's own number, which is part of the keys in Redis. */
+static uint64_t on_cluster(void *ctx)
+{
+	const struct state *s = node_state(((struct server *)ctx)->node);
+
+	return state_cluster(s) ^ state_restored_unix_ms(s);
 }
 
 static void on_client_up(void *ctx, uint64_t id, uint64_t token)
@@ -82,7 +91,8 @@ void server_open_clients(struct server *s)
 		.is_current = on_is_current,
 		.up = on_client_up,
 		.frame = on_client_frame,
-		.down = on_client_down};
+		.down = on_client_down,
+		.cluster = on_cluster};
 
 	s->clients = clients_new(s->loop, s->identity.id, &limits, &events, &s->o.trace);
 }
@@ -237,6 +247,7 @@ int server_open_uplink(struct server *s, char *err, size_t err_size)
 	struct uplink_options o = {.dir = s->o.dir,
 		.servers = s->o.connect,
 		.token_file = s->o.client_token_file,
+		.switch_ms = s->o.node.ttl_ms,
 		.trace = s->o.trace};
 	int rc = client_token_load(o.token_file, &o.token, err, err_size);
 

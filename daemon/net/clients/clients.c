@@ -226,6 +226,11 @@ const char *clients_accept(
 	Channel__Welcome welcome = CHANNEL__WELCOME__INIT;
 	uint64_t id;
 
+	welcome.cluster = all->events.cluster(all->events.ctx);
+	if (hello->cluster != 0 && welcome.cluster != 0 && hello->cluster != welcome.cluster) {
+		*ret_status = MHD_HTTP_MISDIRECTED_REQUEST;
+		return "the server is of another cluster than the client has used so far";
+	}
 	*ret_status = MHD_HTTP_SERVICE_UNAVAILABLE;
 	if ((keys == NULL || hello->moves) && !all->events.is_current(all->events.ctx)) {
 		return "the server has no contact with the cluster";

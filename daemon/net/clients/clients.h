@@ -25,6 +25,8 @@ struct clients_events {
 	void (*up)(void *ctx, uint64_t id, uint64_t token);
 	void (*frame)(void *ctx, uint64_t id, const void *body, size_t len);
 	void (*down)(void *ctx, uint64_t id);
+	/* A number that tells this cluster from all others, also from its copies. 0: unknown. */
+	uint64_t (*cluster)(void *ctx);
 };
 
 struct clients_limits {

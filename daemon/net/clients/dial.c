@@ -38,6 +38,7 @@ struct dial {
 	uint64_t attempt_ms;
 	bool moves;
 	bool can_wait;
+	struct known_cluster only;
 	bool slow;
 };
 
@@ -92,6 +93,7 @@ static void on_opened(void *ctx, struct channel *c)
 	channel_binding(c, binding, sizeof binding);
 	greeting_make(&g, &d->o->token, d->o->key, binding);
 	g.hello.moves = d->moves;
+	g.hello.cluster = d->only.token == d->o->token.id ? d->only.id : 0;
 	channel_send_message(c, &g.hello.base);
 }
 
@@ -117,7 +119,8 @@ static void on_welcome(void *ctx, struct channel *c, const void *body, size_t le
 		a->channel = NULL;
 		dial_cancel(d);
 		channel_use_lanes(c);
-		d->events.admitted(d->events.ctx, c, won.addr, w->id, now_ms(d) - won.began_ms);
+		d->events.admitted(d->events.ctx, c,
+			&(struct admission){won.addr, w->id, w->cluster, now_ms(d) - won.began_ms});
 	}
 	channel__welcome__free_unpacked(w, NULL);
 }
@@ -218,6 +221,7 @@ void dial_begin(struct dial *d, const struct dial_round *round)
 	d->attempt_ms = round->attempt_ms;
 	d->moves = round->moves;
 	d->can_wait = round->can_wait;
+	d->only = round->only;
 	d->slow = false;
 	for (size_t i = 0; i < d->n; i++) {
 		const struct server_addr *to = round->order[i];

@@ -16,12 +16,18 @@
 
 struct dial;
 
+struct admission {
+	const char *addr; /* borrowed for the call */
+	uint64_t server;
+	uint64_t cluster; /* 0: the server's release does not say */
+	uint64_t took_ms; /* since the address was dialled */
+};
+
 /* Called from the loop. After `admitted` and `over`, the round has ended. */
 struct dial_events {
 	void *ctx;
 	/* Takes `c`, and must call channel_admit(). */
-	void (*admitted)(
-		void *ctx, struct channel *c, const char *addr, uint64_t server, uint64_t took_ms);
+	void (*admitted)(void *ctx, struct channel *c, const struct admission *by);
 	/* `status` is that of the server's refusal, as in HTTP; 0: it has not answered so far. */
 	void (*failed)(void *ctx, const char *addr, unsigned status, const char *reason);
 	/* `slow`: an attempt has run out of time. */
@@ -34,6 +40,7 @@ struct dial_round {
 	uint64_t attempt_ms;                    /* for each address to answer, and again to admit */
 	bool moves;                             /* the client has a server, and wants another one */
 	bool can_wait;                          /* as in channel_can_wait() */
+	struct known_cluster only; /* servers of other clusters refuse with 421; zeros: none does */
 };
 
 /* `o` is borrowed for good. */

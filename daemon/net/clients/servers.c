@@ -2,11 +2,14 @@
  * servers.c - the addresses at which a client mount looks for a server: see servers.h.
  *
  * DIR/servers has a line with the named servers, and then the list that was learned through them.
- * With other named servers that list is void: they may be of another cluster.
+ * With other named servers that list is void: they may be of another cluster. The same holds for
+ * DIR/cluster, which has the two numbers of a known_cluster, and then the named servers.
  */
 #include "daemon/net/clients/servers.h"
 
+#include <inttypes.h>
 #include <stdio.h>
+#include <unistd.h>
 #include <xxhash.h>
 
 #include "common/files.h"
@@ -85,6 +88,45 @@ static void replace_learned(struct servers *s, const char *list)
 	(void)add_list(s, list); /* the named servers tell of the others again */
 }
 
+/* `named` NULL: whatever the named servers were. */
+static struct known_cluster load_cluster(const char *dir, const char *named)
+{
+	char text[2 * LIST_BYTES], *end;
+	struct known_cluster saved;
+
+	(void)file_read(PATH_IN(dir, "cluster"), text, sizeof text); /* it may be missing */
+	saved.id = strtoull(text, &end, 16);
+	saved.token = strtoull(end, &end, 16);
+	if (*end != ' ' || (named != NULL && strcmp(end + 1, named) != 0)) {
+		return (struct known_cluster){0};
+	}
+	return saved;
+}
+
+void servers_set_cluster(struct servers *s, struct known_cluster cluster)
+{
+	char text[2 * LIST_BYTES], err[512];
+
+	if (cluster.id != s->cluster.id || cluster.token != s->cluster.token) {
+		s->cluster = cluster;
+		(void)snprintf(text, sizeof text, "%" PRIx64 " %" PRIx64 " %s", cluster.id,
+			cluster.token, s->named);
+		/* If this fails, the next process does not prefer this cluster. */
+		(void)identity_store_text(s->dir, "cluster", text, err, sizeof err);
+	}
+}
+
+uint64_t servers_saved_cluster(const char *dir)
+{
+	return load_cluster(dir, NULL).id;
+}
+
+void servers_forget(const char *dir)
+{
+	(void)unlink(PATH_IN(dir, "servers")); /* these may be missing */
+	(void)unlink(PATH_IN(dir, "cluster"));
+}
+
 void servers_init(struct servers *s, const char *dir, const char *list, uint64_t client)
 {
 	char saved[2 * LIST_BYTES];
@@ -95,11 +137,13 @@ void servers_init(struct servers *s, const char *dir, const char *list, uint64_t
 	s->n = 0;
 	s->learned = NULL;
 	s->client = client;
+	s->cluster = (struct known_cluster){0};
 	(void)add_list(s, list); /* it is valid */
 	s->n_named = s->n;
 	if (dir == NULL) {
 		return;
 	}
+	s->cluster = load_cluster(dir, list);
 	(void)file_read(PATH_IN(dir, "servers"), saved, sizeof saved); /* it may be missing */
 	replace_learned(
 		s, strncmp(saved, list, len) == 0 && saved[len] == '\n' ? saved + len + 1 : "");

@@ -24,6 +24,12 @@ struct server_addr {
 	uint64_t avoided_until_ms;
 };
 
+/* The cluster that has last admitted the client. */
+struct known_cluster {
+	uint64_t id;    /* 0: none */
+	uint64_t token; /* with which it did so: another token may be of another cluster */
+};
+
 struct servers {
 	const char *dir;                    /* borrowed */
 	const char *named;                  /* borrowed */
@@ -32,6 +38,7 @@ struct servers {
 	size_t n;
 	uint64_t client; /* its number */
 	char *learned;   /* owned: the list in DIR/servers */
+	struct known_cluster cluster;
 };
 
 /* Is this HOST[:PORT], or several with commas between them? */
@@ -40,6 +47,12 @@ bool servers_valid(const char *list);
 void servers_init(struct servers *s, const char *dir, const char *list, uint64_t client);
 void servers_fini(struct servers *s);
 void servers_learn(struct servers *s, const struct raft_config *config);
+/* Also keeps it in DIR/cluster, for a next process with the same named servers. */
+void servers_set_cluster(struct servers *s, struct known_cluster cluster);
+/* For coordctl: the id in DIR/cluster, whatever the named servers were. 0: there is none. */
+uint64_t servers_saved_cluster(const char *dir);
+/* For coordctl: makes the next process in `dir` begin with its named servers only. */
+void servers_forget(const char *dir);
 /* The server at this address was of no use: others come first for some time. */
 void servers_avoid(struct servers *s, const char *addr, uint64_t now_ms);
 /* Undoes servers_avoid(). */

@@ -58,6 +58,12 @@ struct uplink {
 	uint64_t refused_ms;              /* the first refusal of the token; 0: none */
 	char refused_addr[RAFT_ADDR_MAX]; /* of a refusal of the token in this round, or empty */
 	bool warned;
+
+	/* In this round: */
+	bool takes_any; /* the client does not ask for its own cluster */
+	bool own_answered;
+	bool other_answered;
+	uint64_t other_ms; /* since when only other clusters have answered; 0: not so */
 };
 
 static void on_timer(uv_timer_t *timer);
@@ -249,8 +255,24 @@ static void report_down(struct uplink *u)
 	}
 }
 
-static void on_admitted(
-	void *ctx, struct channel *c, const char *addr, uint64_t server, uint64_t took_ms)
+static void note_cluster(struct uplink *u, const struct admission *by)
+{
+	const struct known_cluster known = u->servers.cluster;
+
+	u->other_ms = 0;
+	if (by->cluster == 0) {
+		return;
+	}
+	if (known.id != 0 && known.id != by->cluster && known.token == u->o.token.id) {
+		TRACE(&u->o.trace, TRACE_WARN, "server.other_cluster",
+			"text=\"no server of its cluster answers, so this client changes to "
+			"another cluster that accepts its token\" addr=%s",
+			by->addr);
+	}
+	servers_set_cluster(&u->servers, (struct known_cluster){by->cluster, u->o.token.id});
+}
+
+static void on_admitted(void *ctx, struct channel *c, const struct admission *by)
 {
 	static const struct channel_events events = {
 		.frame = on_frame, .ended = on_ended, .busy = on_busy};
@@ -268,17 +290,18 @@ static void on_admitted(
 	channel_admit(c, WIRE_FRAME_BYTES_MAX, &events, u);
 	u->channel = c;
 	u->is_up = true;
-	(void)snprintf(u->addr, sizeof u->addr, "%s", addr);
-	u->server = server;
+	(void)snprintf(u->addr, sizeof u->addr, "%s", by->addr);
+	u->server = by->server;
 	u->token = u->o.token.id;
 	u->up_ms = now_ms(u);
-	u->took_ms = took_ms;
+	u->took_ms = by->took_ms;
 	u->refused_ms = 0;
 	u->move_pause_ms = MOVE_PAUSE_MS;
-	fallback_server_is(u->fallback, server, addr);
+	note_cluster(u, by);
+	fallback_server_is(u->fallback, u->server, u->addr);
 	move_later(u);
-	TRACE(&u->o.trace, TRACE_INFO, "server.up", "id=%" PRIu64 " addr=%s", server, addr);
-	u->events.up(u->events.ctx, server);
+	TRACE(&u->o.trace, TRACE_INFO, "server.up", "id=%" PRIu64 " addr=%s", u->server, u->addr);
+	u->events.up(u->events.ctx, u->server);
 }
 
 static void on_failed(void *ctx, const char *addr, unsigned status, const char *reason)
@@ -288,7 +311,13 @@ static void on_failed(void *ctx, const char *addr, unsigned status, const char *
 	if (u->channel != NULL) {
 		return; /* the client still has a server */
 	}
-	if (status == MHD_HTTP_FORBIDDEN) {
+	if (status == MHD_HTTP_MISDIRECTED_REQUEST) {
+		u->other_answered = true;
+	} else if (status != 0) {
+		u->own_answered = true;
+	}
+	/* Another cluster cannot revoke the token of a client that has been up. */
+	if (status == MHD_HTTP_FORBIDDEN && (!u->takes_any || u->addr[0] == '\0')) {
 		u->refused_ms = u->refused_ms != 0 ? u->refused_ms : now_ms(u);
 		(void)snprintf(u->refused_addr, sizeof u->refused_addr, "%s", addr);
 	}
@@ -305,6 +334,11 @@ static void on_round_over(void *ctx, bool slow)
 	if (!needs_server(u)) {
 		move_later(u);
 		return;
+	}
+	if (u->own_answered || !u->other_answered) {
+		u->other_ms = 0;
+	} else if (u->other_ms == 0) {
+		u->other_ms = now_ms(u);
 	}
 	u->attempt_ms = slow ? MIN(2 * u->attempt_ms, ATTEMPT_MAX_MS) : u->attempt_ms;
 	wake(u, uv_hrtime() % (u->refused_ms != 0 && was_up ? REFUSED_PAUSE_MS : PAUSE_MS));
@@ -336,6 +370,11 @@ static void dial_all(struct uplink *u)
 	if (round.can_wait) {
 		round.attempt_ms += uv_hrtime() % (u->attempt_ms / 2);
 	}
+	u->takes_any = u->other_ms != 0 && now_ms(u) - u->other_ms >= u->o.switch_ms;
+	if (!u->takes_any) {
+		round.only = u->servers.cluster;
+	}
+	u->own_answered = u->other_answered = false;
 	u->refused_addr[0] = '\0';
 	servers_order(&u->servers, u->addr, now_ms(u), order);
 	dial_begin(u->dial, &round);
@@ -359,7 +398,8 @@ static void on_timer(uv_timer_t *timer)
 					    .n = 1,
 					    .attempt_ms = 2 * u->took_ms + MOVE_SLACK_MS,
 					    .moves = true,
-					    .can_wait = true});
+					    .can_wait = true,
+					    .only = u->servers.cluster});
 	} else {
 		move_later(u); /* the members may change */
 	}

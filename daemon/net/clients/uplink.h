@@ -7,6 +7,10 @@
  *
  * A client that is not with its home dials that from time to time, and moves when it is admitted:
  * `down`, `up`. Otherwise the server that was restarted last would stay without clients.
+ *
+ * A cluster that was restored from a backup accepts the same tokens as the original. So a client
+ * asks for the cluster that it knows, and takes another one only after that alone has answered for
+ * `switch_ms`.
  */
 #ifndef COORDFS_DAEMON_NET_CLIENTS_UPLINK_H
 #define COORDFS_DAEMON_NET_CLIENTS_UPLINK_H
@@ -47,6 +51,7 @@ struct uplink_options {
 	const char *token_file; /* read again for each attempt; NULL: see client_token_load() */
 	struct client_token token;
 	uint8_t key[TOKEN_KEY_BYTES]; /* private: see greeting.h */
+	uint64_t switch_ms;           /* a lease, so that no lock is given up for another cluster */
 	struct tracer trace;
 };
 

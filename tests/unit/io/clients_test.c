@@ -16,9 +16,10 @@ struct server {
 	struct node *node;
 	struct clients *clients;
 	struct core_token record;
+	uint64_t cluster;
 	bool revoked;
 	bool cut_off; /* from the cluster */
-	size_t ups, downs, frames;
+	size_t hellos, ups, downs, frames;
 	uint64_t last_id;
 };
 
@@ -30,6 +31,7 @@ struct client {
 	size_t ups, frames;
 	bool may_move;
 	size_t asked_to_move;
+	size_t revoked;
 	char refusal[512];
 };
 
@@ -40,6 +42,7 @@ static struct world {
 	struct client_token token;
 	struct core_token record;
 	char dir[64];
+	uint64_t switch_ms;
 } w;
 
 static const struct clients_limits roomy = {100, 64u << 20, 512u << 20};
@@ -75,6 +78,12 @@ static void server_down(void *ctx, uint64_t id)
 	((struct server *)ctx)->downs++;
 }
 
+static uint64_t server_cluster(void *ctx)
+{
+	((struct server *)ctx)->hellos++;
+	return ((struct server *)ctx)->cluster;
+}
+
 static struct server *serve(uint64_t id, const struct clients_limits *limits)
 {
 	struct server *s = &w.servers[id];
@@ -86,10 +95,10 @@ static struct server *serve(uint64_t id, const struct clients_limits *limits)
 		.trace = {.emit = node_traced, .ctx = n, .max = TRACE_DEBUG}};
 	char err[256];
 
-	*s = (struct server){.node = n, .record = w.record};
+	*s = (struct server){.node = n, .record = w.record, .cluster = 1};
 	o.clients = s->clients = clients_new(&w.f->loop, id, limits,
-		&(struct clients_events){
-			s, server_token, server_is_current, server_up, server_frame, server_down},
+		&(struct clients_events){s, server_token, server_is_current, server_up,
+			server_frame, server_down, server_cluster},
 		&o.trace);
 	assert_int_equal(peers_open(&w.f->loop, &o, &events, &n->peers, err, sizeof err), 0);
 	return s;
@@ -143,6 +152,11 @@ static void client_refused(void *ctx, const char *text)
 	(void)snprintf(c->refusal, sizeof c->refusal, "%s", text);
 }
 
+static void client_revoked(void *ctx)
+{
+	((struct client *)ctx)->revoked++;
+}
+
 /* Starts client `i`, which is told of node 1 only. */
 static struct client *dial_as(uint8_t i, uint8_t key)
 {
@@ -151,13 +165,15 @@ static struct client *dial_as(uint8_t i, uint8_t key)
 		.servers = w.f->nodes[1].addr,
 		.token = w.token,
 		.key = {key},
+		.switch_ms = w.switch_ms,
 		.trace = {.emit = node_traced, .ctx = &c->log, .max = TRACE_INFO}};
 
 	memset(c, 0, sizeof *c);
 	c->id = greeting_number(o.key);
 	c->uplink = uplink_new(&w.f->loop, &o,
 		&(struct uplink_events){c, client_up, client_frame, NULL, client_down,
-			client_may_move, client_refused, .can_wait = client_can_wait});
+			client_may_move, client_refused, client_revoked,
+			.can_wait = client_can_wait});
 	return c;
 }
 
@@ -202,6 +218,7 @@ static int world_setup(void **state)
 	memset(&w, 0, sizeof w);
 	(void)setup(state);
 	w.f = *state;
+	w.switch_ms = UINT64_MAX;
 	make_token(1, &w.token, &w.record);
 	(void)snprintf(w.dir, sizeof w.dir, "%s/clients.XXXXXX",
 		tmp != NULL && strlen(tmp) < 40 ? tmp : "/tmp");
@@ -211,8 +228,6 @@ static int world_setup(void **state)
 
 static int world_teardown(void **state)
 {
-	char path[128];
-
 	for (size_t i = 0; i < ARRAY_SIZE(w.clients); i++) {
 		uplink_close(w.clients[i].uplink);
 	}
@@ -221,8 +236,7 @@ static int world_teardown(void **state)
 			halt(&w.servers[i]);
 		}
 	}
-	(void)snprintf(path, sizeof path, "%s/servers", w.dir);
-	(void)unlink(path); /* most tests make none */
+	servers_forget(w.dir);
 	assert_int_equal(rmdir(w.dir), 0);
 	return teardown(state);
 }
@@ -517,6 +531,81 @@ static void a_new_channel_of_a_client_replaces_its_old_one(void **state)
 	raw_close(&newer);
 }
 
+/* --- two clusters ------------------------------------------------------------------------ */
+
+/* Node 1 is of the client's cluster. The address of its node 2 leads to another cluster. */
+static struct client *dial_beside_another_cluster(void)
+{
+	struct client *c = dial(0);
+
+	(void)serve(1, &roomy);
+	serve(2, &roomy)->cluster = 2;
+	AWAIT(w.f, c->server == 1);
+	(void)learn(c, 2);
+	return c;
+}
+
+static void await_refusals(void)
+{
+	w.servers[2].hellos = 0;
+	AWAIT(w.f, w.servers[2].ups > 0 || w.servers[2].hellos >= 3);
+	assert_int_equal(w.servers[2].ups, 0);
+}
+
+static void a_client_waits_for_its_own_cluster_also_after_a_restart(void **state)
+{
+	struct client *c = dial_beside_another_cluster();
+
+	halt(&w.servers[1]);
+	await_refusals();
+	uplink_close(c->uplink);
+	c = dial(0);
+	await_refusals();
+	(void)serve(1, &roomy);
+	AWAIT(w.f, c->server == 1);
+}
+
+static void a_refusal_of_another_cluster_is_no_revocation(void **state)
+{
+	struct client *c;
+
+	w.switch_ms = 0;
+	c = dial_beside_another_cluster();
+	w.servers[2].revoked = true;
+	halt(&w.servers[1]);
+	AWAIT(w.f, w.servers[2].hellos >= 4); /* also in rounds that take any cluster */
+	(void)serve(1, &roomy);
+	AWAIT(w.f, c->server == 1);
+	assert_int_equal(c->revoked, 0);
+}
+
+static void a_client_changes_the_cluster_only_if_its_own_does_not_answer(void **state)
+{
+	struct client *c;
+
+	w.switch_ms = 1000;
+	c = dial_beside_another_cluster();
+	w.servers[1].revoked = true;
+	AWAIT(w.f, c->server == 2 || c->revoked > 0);
+	assert_true(c->server != 2 || traced(&c->log, "it does not answer") > 0); /* too slow */
+	halt(&w.servers[1]);
+	AWAIT(w.f, c->server == 2);
+	assert_int_equal(traced(&c->log, "server.other_cluster"), 1);
+	assert_int_equal(servers_saved_cluster(w.dir), 2);
+}
+
+static void a_client_with_a_new_token_takes_any_cluster(void **state)
+{
+	struct client *c = dial_beside_another_cluster();
+
+	uplink_close(c->uplink);
+	halt(&w.servers[1]);
+	make_token(2, &w.token, &w.servers[2].record);
+	c = dial(0);
+	AWAIT(w.f, c->server == 2);
+	assert_int_equal(traced(&c->log, "server.other_cluster"), 0);
+}
+
 /* --- proofs ------------------------------------------------------------------------------ */
 
 static void spoil_token_proof(struct greeting *g)
@@ -743,6 +832,10 @@ int main(void)
 		IN_WORLD(what_worked_last_is_dialled_first_and_what_was_given_up_last),
 		IN_WORLD(clients_spread_evenly_also_over_the_servers_that_remain),
 		IN_WORLD(a_new_channel_of_a_client_replaces_its_old_one),
+		IN_WORLD(a_client_waits_for_its_own_cluster_also_after_a_restart),
+		IN_WORLD(a_refusal_of_another_cluster_is_no_revocation),
+		IN_WORLD(a_client_changes_the_cluster_only_if_its_own_does_not_answer),
+		IN_WORLD(a_client_with_a_new_token_takes_any_cluster),
 		IN_WORLD(a_wrong_proof_is_refused),
 		IN_WORLD(a_client_before_0_3_0_is_refused),
 		IN_WORLD(a_server_must_prove_that_it_knows_the_token),
