@@ -7,6 +7,7 @@
 #include <inttypes.h>
 #include <pthread.h>
 #include <stdio.h>
+#include <unistd.h>
 #include <uv.h>
 
 #include "common/files.h"
@@ -30,8 +31,10 @@ struct resolver {
 	bool numeric;          /* `host` is an address */
 	unsigned refs;         /* atomic */
 	bool pending;          /* atomic */
-	pthread_mutex_t mutex; /* for `known` */
+	pthread_mutex_t mutex; /* for the rest */
 	struct resolved known;
+	bool inherited;
+	bool changed;
 };
 
 /* The file may be of a former address of the peer. */
@@ -44,6 +47,7 @@ static void load(struct resolver *r)
 		strncmp(text, r->addr, len) != 0 || text[len] != ' ') {
 		text[0] = '\0';
 	}
+	r->inherited = text[0] != '\0';
 }
 
 static bool parse(const char *ip, int port, struct sockaddr_storage *ret_addr)
@@ -102,7 +106,9 @@ static void on_found(void *arg, const char *addresses)
 	changed = addresses[0] != '\0' && strcmp(found.text, r->known.text) != 0;
 	if (changed) {
 		r->known = found;
+		r->changed = true;
 	}
+	r->inherited = r->inherited && addresses[0] == '\0';
 	(void)pthread_mutex_unlock(&r->mutex);
 	if (changed && r->dir != NULL) {
 		/* If this fails, the next process waits for its own lookup. */
@@ -126,6 +132,37 @@ void resolver_start(struct resolver *r)
 bool resolver_is_busy(struct resolver *r)
 {
 	return __atomic_load_n(&r->pending, __ATOMIC_ACQUIRE);
+}
+
+static bool read_flag(struct resolver *r, const bool *flag)
+{
+	bool value;
+
+	(void)pthread_mutex_lock(&r->mutex); /* these cannot fail */
+	value = *flag;
+	(void)pthread_mutex_unlock(&r->mutex);
+	return value;
+}
+
+bool resolver_is_inherited(struct resolver *r)
+{
+	return read_flag(r, &r->inherited);
+}
+
+bool resolver_has_changed(struct resolver *r)
+{
+	return read_flag(r, &r->changed);
+}
+
+void resolver_drop_inherited(struct resolver *r)
+{
+	(void)pthread_mutex_lock(&r->mutex); /* these cannot fail */
+	if (r->inherited) {
+		r->inherited = false;
+		r->known.text[0] = '\0';
+		(void)unlink(PATH_IN(r->dir, r->file)); /* it may be missing */
+	}
+	(void)pthread_mutex_unlock(&r->mutex);
 }
 
 bool resolver_address(struct resolver *r, size_t i, struct sockaddr_storage *ret_addr)

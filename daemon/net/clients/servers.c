@@ -186,6 +186,32 @@ void servers_learn(struct servers *s, const struct raft_config *config)
 	note_members(s, config);
 }
 
+/* --- inherited IP addresses -------------------------------------------------------------- */
+
+void servers_look_up(struct servers *s)
+{
+	for (size_t i = 0; i < s->n; i++) {
+		resolver_start(s->at[i].resolver);
+	}
+}
+
+/* A failed lookup does not show that a name is gone (lookup.h). But a name with a new address shows
+ * that the name server works, and that the directory may be a copy in another network. */
+bool servers_check_inherited(struct servers *s)
+{
+	bool busy = false, changed = false, inherited = false;
+
+	for (const struct server_addr *a = s->at; a < s->at + s->n; a++) {
+		busy |= resolver_is_busy(a->resolver); /* first: a lookup may end meanwhile */
+		changed |= resolver_has_changed(a->resolver);
+		inherited |= resolver_is_inherited(a->resolver);
+	}
+	for (size_t i = 0; changed && i < s->n; i++) {
+		resolver_drop_inherited(s->at[i].resolver);
+	}
+	return changed || !inherited || !busy;
+}
+
 /* --- the order --------------------------------------------------------------------------- */
 
 void servers_avoid(struct servers *s, const char *addr, uint64_t now_ms)

@@ -53,6 +53,11 @@ void servers_set_cluster(struct servers *s, struct known_cluster cluster);
 uint64_t servers_saved_cluster(const char *dir);
 /* For coordctl: makes the next process in `dir` begin with its named servers only. */
 void servers_forget(const char *dir);
+/* Begins a lookup of each name. */
+void servers_look_up(struct servers *s);
+/* Drops the IP addresses that a former process has left, if any name has got another address since.
+ * Returns false while some are left, and a lookup may still show that. */
+bool servers_check_inherited(struct servers *s);
 /* The server at this address was of no use: others come first for some time. */
 void servers_avoid(struct servers *s, const char *addr, uint64_t now_ms);
 /* Undoes servers_avoid(). */

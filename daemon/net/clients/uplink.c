@@ -28,6 +28,10 @@
 /* The home may take twice as long to admit the client as its server did, and this. So a client does
  * not move from a server next to it to one at another site. */
 #define MOVE_SLACK_MS 100u
+/* A starting client waits so long for the name server, before it dials the IP addresses of a former
+ * process. The first calls on the mount wait for three seconds. */
+#define LOOKUP_MS 2000u
+#define LOOKUP_POLL_MS 5u
 #define QUEUED_MAX (64u << 20) /* as between nodes */
 
 struct uplink {
@@ -42,6 +46,8 @@ struct uplink {
 	const char *seeks;       /* borrowed: why `channel` is to be replaced; NULL: it is not */
 	bool is_up;              /* events.up was called last, not events.down */
 	char fault[RAFT_ADDR_MAX + TRACE_NAME_BYTES(GREETING_REASON_MAX) + 2]; /* the last one */
+
+	uint64_t lookup_ms; /* when the lookups before the next round began; 0: they have not */
 
 	/* Of `channel`, or of the last one: */
 	char addr[RAFT_ADDR_MAX]; /* empty: there was none */
@@ -380,6 +386,23 @@ static void dial_all(struct uplink *u)
 	dial_begin(u->dial, &round);
 }
 
+/* A client that has been up, or takes a session over, is no copy of another machine's client. */
+static bool awaits_lookups(struct uplink *u)
+{
+	if (u->addr[0] != '\0' || !u->events.can_wait(u->events.ctx)) {
+		return false;
+	}
+	if (u->lookup_ms == 0) {
+		u->lookup_ms = now_ms(u);
+		servers_look_up(&u->servers);
+	}
+	if (!servers_check_inherited(&u->servers) && now_ms(u) - u->lookup_ms < LOOKUP_MS) {
+		return true;
+	}
+	u->lookup_ms = 0;
+	return false;
+}
+
 static void on_timer(uv_timer_t *timer)
 {
 	struct uplink *u = timer->data;
@@ -391,7 +414,9 @@ static void on_timer(uv_timer_t *timer)
 	if (dial_is_busy(u->dial)) {
 		return;
 	}
-	if (needs_server(u)) {
+	if (awaits_lookups(u)) {
+		wake(u, LOOKUP_POLL_MS);
+	} else if (needs_server(u)) {
 		dial_all(u);
 	} else if ((home = home_to_move_to(u)) != NULL) {
 		dial_begin(u->dial, &(struct dial_round){.order = &home,

@@ -4,9 +4,14 @@
 #include "tests/unit/io/peers_fixture.h"
 
 #include <dlfcn.h>
+#include <glob.h>
 #include <netdb.h>
 #include <signal.h>
+#include <xxhash.h>
 
+#include "common/files.h"
+#include "common/format.h"
+#include "daemon/disk/identity.h"
 #include "daemon/net/clients/clients.h"
 #include "daemon/net/clients/servers.h"
 #include "daemon/net/clients/uplink.h"
@@ -381,7 +386,11 @@ static void a_client_keeps_its_place_while_most_members_are_busy(void **state)
 
 #define HANGING_HOST "hangs.invalid"
 
-/* Takes the place of the C library's function. One lookup never ends. */
+#define MOVED_HOST "moved.invalid"
+#define UNKNOWN_HOST "unknown.invalid"
+
+/* Takes the place of the C library's function. One lookup never ends, one is slow, and one fails.
+ */
 int getaddrinfo(
 	const char *name, const char *service, const struct addrinfo *req, struct addrinfo **pai)
 {
@@ -389,6 +398,13 @@ int getaddrinfo(
 
 	while (name != NULL && strcmp(name, HANGING_HOST) == 0) {
 		(void)pause();
+	}
+	if (name != NULL && strcmp(name, UNKNOWN_HOST) == 0) {
+		return EAI_NONAME;
+	}
+	if (name != NULL && strcmp(name, MOVED_HOST) == 0) {
+		(void)usleep(300000);
+		name = "127.0.0.2";
 	}
 	*(void **)&real = dlsym(RTLD_NEXT, "getaddrinfo");
 	return real(name, service, req, pai);
@@ -604,6 +620,80 @@ static void a_client_with_a_new_token_takes_any_cluster(void **state)
 	c = dial(0);
 	AWAIT(w.f, c->server == 2);
 	assert_int_equal(traced(&c->log, "server.other_cluster"), 0);
+}
+
+/* Starts a client whose former process knew `host` as node 2, at 127.0.0.1, and UNKNOWN_HOST as
+ * node 3, at the same address. */
+static struct client *dial_with_inherited(const char *host)
+{
+	char addrs[2][RAFT_ADDR_MAX], err[256];
+
+	for (size_t i = 0; i < ARRAY_SIZE(addrs); i++) {
+		const int len = snprintf(addrs[i], RAFT_ADDR_MAX, "%s%s",
+			i == 0 ? host : UNKNOWN_HOST, strrchr(w.f->nodes[2 + i].addr, ':'));
+
+		assert_int_equal(
+			identity_store_text(w.dir,
+				FORMAT(32, "address.%" PRIu64, XXH3_64bits(addrs[i], (size_t)len)),
+				FORMAT(512, "%s 127.0.0.1", addrs[i]), err, sizeof err),
+			0);
+	}
+	assert_int_equal(identity_store_text(w.dir, "servers",
+				 FORMAT(1024, "%s\n%s,%s", w.f->nodes[1].addr, addrs[0], addrs[1]),
+				 err, sizeof err),
+		0);
+	return dial(0);
+}
+
+/* Returns how many there were. */
+static size_t remove_addresses(void)
+{
+	glob_t found;
+	size_t n;
+
+	assert_int_equal(glob(PATH_IN(w.dir, "address.*"), 0, NULL, &found), 0);
+	for (n = 0; n < found.gl_pathc; n++) {
+		assert_int_equal(unlink(found.gl_pathv[n]), 0);
+	}
+	globfree(&found);
+	return n;
+}
+
+static bool has_saved_new_address(void)
+{
+	const char *addr = FORMAT(RAFT_ADDR_MAX, MOVED_HOST "%s", strrchr(w.f->nodes[2].addr, ':'));
+	char text[512];
+
+	(void)file_read(FORMAT(128, "%s/address.%" PRIu64, w.dir, XXH3_64bits(addr, strlen(addr))),
+		text, sizeof text);
+	return strstr(text, "127.0.0.2") != NULL;
+}
+
+/* As on a machine that is started from an image, in a network with a DNS of its own. */
+static void a_name_with_a_new_address_voids_all_inherited_ones(void **state)
+{
+	const uint64_t since = uv_hrtime();
+	struct client *c;
+	bool too_slow;
+
+	(void)serve(2, &roomy);
+	(void)serve(3, &roomy);
+	c = dial_with_inherited(MOVED_HOST);
+	AWAIT(w.f, c->ups > 0 || traced(&c->log, "server.not_reached") > 0);
+	too_slow = uv_hrtime() - since >= 2000000000u;
+	assert_true(c->ups == 0 || too_slow);
+	AWAIT_POLLING(w.f, has_saved_new_address());
+	assert_true(remove_addresses() == 1 || too_slow);
+}
+
+static void inherited_addresses_serve_without_a_name_server(void **state)
+{
+	struct client *c;
+
+	(void)serve(3, &roomy);
+	c = dial_with_inherited(HANGING_HOST);
+	AWAIT(w.f, c->server == 3);
+	assert_int_equal(remove_addresses(), 2);
 }
 
 /* --- proofs ------------------------------------------------------------------------------ */
@@ -836,6 +926,8 @@ int main(void)
 		IN_WORLD(a_refusal_of_another_cluster_is_no_revocation),
 		IN_WORLD(a_client_changes_the_cluster_only_if_its_own_does_not_answer),
 		IN_WORLD(a_client_with_a_new_token_takes_any_cluster),
+		IN_WORLD(a_name_with_a_new_address_voids_all_inherited_ones),
+		IN_WORLD(inherited_addresses_serve_without_a_name_server),
 		IN_WORLD(a_wrong_proof_is_refused),
 		IN_WORLD(a_client_before_0_3_0_is_refused),
 		IN_WORLD(a_server_must_prove_that_it_knows_the_token),
