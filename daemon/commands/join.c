@@ -14,6 +14,7 @@
 #include "ctl/cluster/token.h"
 #include "daemon/commands/token_check.h"
 #include "daemon/net/client_token.h"
+#include "daemon/net/clients/servers.h"
 #include "daemon/net/peers/invite.h"
 #include "daemon/server/start.h"
 
@@ -280,6 +281,26 @@ static void warn_of_old_rights(const struct places *p)
 		p->mount);
 }
 
+/* A restored cluster accepts the same token. The second check is for a client that has changed to
+ * that cluster by itself meanwhile. */
+static void leave_former_cluster(
+	const struct places *p, const char *servers, const struct client_token *token)
+{
+	if (!token_check_finds_other_cluster(p, servers, token)) {
+		return;
+	}
+	if (machine_stop_stranded_client(p)) {
+		servers_forget(p->dir);
+	} else if (token_check_finds_other_cluster(p, servers, token)) {
+		ctl_fail(CTL_FAILED,
+			"this client works in another cluster than %s, and stays there. To add "
+			"that "
+			"cluster, give it a name of its own with --name. To move there, first stop "
+			"the client",
+			servers);
+	}
+}
+
 /* A client that runs reads the new token when it next connects, but addresses only at its start. */
 static void join_as_client(const struct ctl *ctl, const char *servers, const char *token)
 {
@@ -294,8 +315,12 @@ static void join_as_client(const struct ctl *ctl, const char *servers, const cha
 	machine_check_servers(servers);
 	if (access(places.client_token, F_OK) != 0) {
 		machine_check_fuse();
-	} else if (!token_check(&places, servers, &parsed)) {
-		machine_stop_stranded_client(&places);
+	} else {
+		if (!token_check(&places, servers, &parsed)) {
+			(void)machine_stop_stranded_client(
+				&places); /* else it has learned others */
+		}
+		leave_former_cluster(&places, servers, &parsed);
 	}
 	keeps_rights = runs_with_other_token(&places, &parsed);
 	machine_make_client(&places, servers, token);

@@ -593,8 +593,8 @@ static double lease_left_ms(struct client *c)
 	return ms;
 }
 
-/* Waits until the lease is renewed, or has run out. */
-static bool loses_its_lease(struct client *c)
+/* Waits until the lease is renewed, or has run out. Returns as lease_left_ms(). */
+static double await_lease(struct client *c)
 {
 	double left = lease_left_ms(c), before = left;
 
@@ -603,18 +603,20 @@ static bool loses_its_lease(struct client *c)
 		(void)usleep(LOOK_EVERY_US);
 		left = lease_left_ms(c);
 	}
-	return left == 0;
+	return left;
 }
 
-void machine_stop_stranded_client(const struct places *p)
+bool machine_stop_stranded_client(const struct places *p)
 {
 	struct client *c = client_new(p->socket);
+	const double left_ms = await_lease(c);
 
-	if (loses_its_lease(c) && !stop_client(p, c)) {
+	if (left_ms == 0 && !stop_client(p, c)) {
 		ctl_fail(CTL_FAILED,
 			"coordd runs with the old addresses: stop it, and repeat the command");
 	}
 	client_free(c);
+	return left_ms <= 0;
 }
 
 /* The directory itself stays: it may be a mount point. Only the files of a node are deleted. */

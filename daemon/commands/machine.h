@@ -59,8 +59,9 @@ void machine_start(const struct places *p);
 int machine_open_daemon(struct client *c);
 /* Stop that coordd, and close the pidfd. false: it does not end. */
 bool machine_stop_daemon(int daemon);
-/* Stop the client if it runs and its lease runs out: it then has no lock to lose. */
-void machine_stop_stranded_client(const struct places *p);
+/* Stop the client if it runs and its lease runs out: it then has no lock to lose. Returns false
+ * if the client runs on. */
+bool machine_stop_stranded_client(const struct places *p);
 /* The node was removed and has ended: disable its unit, and delete its data and the secret. */
 void machine_forget_node(void);
 

@@ -21,6 +21,8 @@
 #define PAUSE_MS 300
 
 struct check {
+	struct known_cluster only; /* as in dial_round */
+	bool met_other;            /* than that cluster */
 	bool admitted, refused, over;
 	uint64_t server; /* that has admitted */
 	char fault[RAFT_ADDR_MAX + GREETING_REASON_MAX + 3];
@@ -40,6 +42,7 @@ static void on_failed(void *ctx, const char *addr, unsigned status, const char *
 {
 	struct check *check = ctx;
 
+	check->met_other |= status == MHD_HTTP_MISDIRECTED_REQUEST;
 	if (!check->refused) {
 		check->refused = status == MHD_HTTP_FORBIDDEN;
 		(void)snprintf(check->fault, sizeof check->fault, "%s: %s", addr, reason);
@@ -61,7 +64,7 @@ static void dial_all(uv_loop_t *loop, struct uplink_options *o, struct check *ch
 	servers_init(&servers, NULL, o->servers, greeting_number(o->key));
 	servers_order(&servers, "", 0, order);
 	uv_update_time(loop);
-	dial_begin(d, &(struct dial_round){order, servers.n, ATTEMPT_MS, false});
+	dial_begin(d, &(struct dial_round){order, servers.n, ATTEMPT_MS, .only = check->only});
 	for (check->over = false; !check->over;) {
 		(void)uv_run(loop, UV_RUN_ONCE); /* the dial has a timer until it is over */
 	}
@@ -70,10 +73,12 @@ static void dial_all(uv_loop_t *loop, struct uplink_options *o, struct check *ch
 	(void)uv_run(loop, UV_RUN_NOWAIT); /* closes the handles */
 }
 
-static struct check try_token(const char *servers, const struct client_token *token)
+/* `cluster` 0: any. */
+static struct check try_cluster(
+	const char *servers, const struct client_token *token, uint64_t cluster)
 {
 	struct uplink_options o = {.servers = servers, .token = *token};
-	struct check check = {0};
+	struct check check = {.only = {cluster, token->id}};
 
 	/* A key of its own: with that of the running client, the server would drop that client. */
 	if (start_draw(o.key, sizeof o.key) < 0) {
@@ -85,6 +90,11 @@ static struct check try_token(const char *servers, const struct client_token *to
 		dial_all(uv_default_loop(), &o, &check);
 	}
 	return check;
+}
+
+static struct check try_token(const char *servers, const struct client_token *token)
+{
+	return try_cluster(servers, token, 0);
 }
 
 /* The servers that the last `join` has written down. NULL: none. The caller frees the text. */
@@ -123,6 +133,14 @@ bool token_check(const struct places *p, const char *servers, const struct clien
 			former, p->client_token);
 	}
 	return check.admitted;
+}
+
+bool token_check_finds_other_cluster(
+	const struct places *p, const char *servers, const struct client_token *token)
+{
+	const struct check check = try_cluster(servers, token, servers_saved_cluster(p->dir));
+
+	return check.met_other && !check.admitted;
 }
 
 /* --- all servers ----------------------------------------------------------------------- */

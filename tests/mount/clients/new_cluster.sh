@@ -106,7 +106,30 @@ after_the_steps_of_a_restore_no_client_joins_a_lost_server() {
 	stop client old new
 }
 
+# The copy has the second address of the client. `join` changes /etc, so it gets an empty one.
+a_client_stays_out_of_a_copy_until_its_cluster_is_lost() {
+	unshare -m true || skip "no mount namespaces here"
+	begin
+	on old backup backup
+	ctl restore backup --dir new --listen "127.0.0.1:${ports[new]}"
+	start_server new
+	# shellcheck disable=SC2016 # the inner shell expands them
+	expect_status 125 unshare -m bash -ec '
+		for dir in /etc /var/lib /mnt /run; do mount -t tmpfs none $dir; done
+		mkdir /etc/coordfs /var/lib/coordfs
+		mount --bind client /var/lib/coordfs
+		cp -p farm.token /etc/coordfs/client-token
+		coordctl join --client "$0" "$(cat farm.token)"' "127.0.0.1:${ports[new]}" 2>refused
+	grep 'works in another cluster' refused
+	follows old
+	stop old
+	wait_until 20 follows new
+	grep server.other_cluster "$work/said"
+	stop client new
+}
+
 run_cases \
 	the_units_never_give_up_after_status_1 \
 	a_client_of_a_new_cluster_tells_its_holders_and_ends_to_be_started_again \
-	after_the_steps_of_a_restore_no_client_joins_a_lost_server
+	after_the_steps_of_a_restore_no_client_joins_a_lost_server \
+	a_client_stays_out_of_a_copy_until_its_cluster_is_lost
