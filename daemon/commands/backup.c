@@ -320,7 +320,10 @@ static int restore_node(const struct ctl *ctl)
 			  "and let others join it\n",
 		(unsigned long long)node);
 	(void)fputs("coordctl: tokens that were revoked after the backup are valid again, "
-		    "and newer ones are unknown: check 'coordctl token list' when the node runs\n",
+		    "and newer ones are unknown: check 'coordctl token list' when the node runs\n"
+		    "coordctl: warning: the backup's tokens work in both clusters. If the old one "
+		    "runs or may return, revoke them in the new one: see "
+		    "docs/reference/recovery.md#two-clusters-with-the-same-tokens\n",
 		stderr);
 	return CTL_OK;
 }

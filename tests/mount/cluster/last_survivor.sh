@@ -36,6 +36,7 @@ a_backup_goes_through_a_pipe() {
 	head -c 300000 /dev/urandom | dd of="$(mnt 1)/cache/large" conv=fsync status=none
 	ctl backup - 2>"$work/said" | tee piped | "${restore[@]}" whole 2>"$work/warned"
 	grep 'revoked after the backup are valid again' "$work/warned"
+	grep 'tokens work in both clusters' "$work/warned"
 	grep "all up to entry [0-9]* of the log, $(stat -c %s piped) bytes" "$work/said"
 	head -c -1 piped | expect_status 125 "${restore[@]}" cut
 	[ ! -e cut ]
