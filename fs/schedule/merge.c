@@ -2,9 +2,9 @@
  * merge.c - adds calls to the schedule: as they are, or merged with the waiting calls of their
  * name.
  *
- * A name keeps at most four merged calls, however often it changes: the old file goes, the new one
- * comes, it is written, and its attributes change. For that, a rename is split into a departure
- * and an arrival, as if the file went through a directory that nobody watches.
+ * A name keeps at most five merged calls, however often it changes: the old file goes, one is made,
+ * one is moved in, it is written, and its attributes change. For that, a rename is split into a
+ * departure and an arrival, as if the file went through a directory that nobody watches.
  */
 #include "include/coordfs/check.h"
 #include "include/coordfs/guess.h"
@@ -43,6 +43,7 @@ static enum name_step step_of(const struct call *c)
 	case CALL_ATTRIB:
 		return STEP_ATTRIB;
 	case CALL_MAKE:
+		return STEP_MADE;
 	case CALL_EXCHANGE:
 		return STEP_COMES;
 	case CALL_REMOVE:
@@ -79,11 +80,13 @@ static struct scheduled *insert(struct schedule *s, const struct call *c, struct
 static bool is_covered(const struct call *c, const struct scheduled *waiting)
 {
 	const struct call_name *n = &c->names[0];
+	const enum name_step step = step_of(c);
 
-	if (waiting == NULL || step_of(c) == STEP_COMES || waiting->is.since > c->since) {
+	if (waiting == NULL || step == STEP_MADE || step == STEP_COMES ||
+		waiting->is.since > c->since) {
 		return false;
 	}
-	return step_of(c) == STEP_GOES ||
+	return step == STEP_GOES ||
 	       (n->file == waiting->is.names[0].file && n->inode == waiting->is.names[0].inode);
 }
 

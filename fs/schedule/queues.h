@@ -22,9 +22,10 @@ struct dir_queue {
 	UT_hash_handle hh;
 };
 
-/* The merged calls of a name come in this order. Each of the first two outdates those behind it. */
+/* The order of the merged calls of a name. Each of the first three outdates those behind it. */
 enum name_step {
 	STEP_GOES,
+	STEP_MADE,
 	STEP_COMES,
 	STEP_WRITE,
 	STEP_MOVES, /* within the private directory, for IN_MOVE_SELF */

@@ -254,6 +254,24 @@ static void a_value_that_is_replaced_all_the_time_keeps_its_place(void **state)
 	assert_true(schedule_is_empty(&f->s));
 }
 
+/* As the calls of a commit. */
+static void a_merged_arrival_keeps_the_creation_before_it(void **state)
+{
+	struct fixture *f = *state;
+
+	make_busy(f);
+	for (int i = 0; i < 100; i++) {
+		change(f, CALL_MAKE, BUSY, "f");
+		move(f, (struct call_name){.type = S_IFREG}, name_in(BUSY, "f"));
+		change(f, CALL_WRITE, BUSY, "f");
+	}
+	end_flood(f);
+	expect(f, CALL_MAKE, "f", "");
+	expect(f, CALL_RENAME, "", "f");
+	expect(f, CALL_WRITE, "f", "");
+	assert_true(schedule_is_empty(&f->s));
+}
+
 static void an_exchange_with_an_unwatched_name_hides_no_removal(void **state)
 {
 	struct fixture *f = *state;
@@ -718,6 +736,7 @@ int main(void)
 		schedule_test(no_repeated_write_is_held_for_long),
 		schedule_test(no_call_is_kept_for_long_although_the_flood_goes_on),
 		schedule_test(a_value_that_is_replaced_all_the_time_keeps_its_place),
+		schedule_test(a_merged_arrival_keeps_the_creation_before_it),
 		schedule_test(an_exchange_with_an_unwatched_name_hides_no_removal),
 		schedule_test(a_private_rename_hides_no_other_call_of_its_inode),
 		schedule_test(a_busy_directory_delays_a_quiet_one_by_one_turn),
