@@ -109,7 +109,8 @@ bool cached_parent_changes(const struct cached_op *op, const struct cached_inode
 	       cached_dir_file(op->fs, former) == c->dir;
 }
 
-/* A thread waits for a move here, as its next lookup would keep the parent locked. */
+/* A thread waits here for a move, or for the event of a directory that a commit has made, as its
+ * next lookup would keep the parent locked. */
 bool cached_dir_must_wait(struct cached_op *op, uint64_t file)
 {
 	const struct cached_file *f = cached_file_find(op->fs, file);
@@ -119,7 +120,7 @@ bool cached_dir_must_wait(struct cached_op *op, uint64_t file)
 	if (f == NULL || f->current == NULL) {
 		return false;
 	}
-	return (schedule_is_moving(s, file, now_ms) ||
+	return (schedule_is_moving(s, file, now_ms) || schedule_is_urgent(s, file, now_ms) ||
 		       (f->current->dir != op->dir && schedule_yield(s, f->current->dir, op->dir,
 							      cached_op_tid(op), now_ms))) &&
 	       op->show.looks++ < SCHEDULE_WAIT_MS;

@@ -79,8 +79,14 @@ static bool is_known_dir(struct inotify *in, const struct core_stored *s)
 	return s->directory && inotify_inode(in, s->file) != NULL;
 }
 
+static bool is_staged(const struct core_stored *s)
+{
+	return s->dir == 0;
+}
+
 /* A name that nobody can be watching is in the private directory, and waits in no queue. But a
- * directory that the kernel has may be a working directory, which must not get there. */
+ * directory that the kernel has may be a working directory, which must not get there. A staged
+ * file moves as a stand-in, as no watch of it has known another name. */
 static void add_rename(struct inotify *in, const struct core_change *change, uint64_t since)
 {
 	const struct core_stored *at = &change->at, *to = &change->to;
@@ -88,9 +94,9 @@ static void add_rename(struct inotify *in, const struct core_change *change, uin
 	struct call call = {.op = swaps ? CALL_EXCHANGE : CALL_RENAME,
 		.since = since,
 		.after_dir = !swaps && is_known_dir(in, to) ? to->file : 0,
-		.names = {name_with_inode(in, at), swaps || to->links == 1
-							   ? name_with_inode(in, to)
-							   : name_with_stand_in(to)}};
+		.names = {is_staged(at) ? name_with_stand_in(at) : name_with_inode(in, at),
+			swaps || to->links == 1 ? name_with_inode(in, to)
+						: name_with_stand_in(to)}};
 
 	for (size_t i = 0; i < ARRAY_SIZE(call.names) && !call_has_dir_inode(&call); i++) {
 		if (!may_be_watched(in, i == 0 ? at : to)) {
@@ -106,14 +112,18 @@ static void add_rename(struct inotify *in, const struct core_change *change, uin
 
 /* A commit moves a staged file to its name, so no watcher has seen the file being made and written.
  * These events come under the new name. Some recursive watchers ignore a directory that is moved
- * in, so a directory is only made. */
+ * in, so a directory is only made. That is urgent: the call is refused once a program has entered
+ * the directory, as a reload after a deploy does. */
 static void add_committed(struct inotify *in, const struct core_change *change, uint64_t since)
 {
 	struct core_stored placed = change->at;
+	struct call make;
 
 	placed.dir = change->to.dir;
 	placed.name = change->to.name;
-	add(in, call_on(in, CALL_MAKE, &placed, since));
+	make = call_on(in, CALL_MAKE, &placed, since);
+	make.is_urgent = placed.directory;
+	add(in, make);
 	if (!placed.directory) {
 		add_rename(in, change, since);
 	}
@@ -139,7 +149,7 @@ static void add_calls(struct inotify *in, const struct core_change *change, uint
 		add(in, call_on(in, CALL_ATTRIB, at, since));
 	} else if (kind == CORE_CHANGE_REMOVED) {
 		add(in, call_on(in, CALL_REMOVE, at, since));
-	} else if (kind == CORE_CHANGE_RENAMED && at->dir == 0) { /* it was staged */
+	} else if (kind == CORE_CHANGE_RENAMED && is_staged(at)) {
 		add_committed(in, change, since);
 	} else if (kind != CORE_CHANGE_MADE) {
 		add_rename(in, change, since);

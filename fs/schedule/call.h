@@ -34,6 +34,7 @@ struct call_name {
 struct call {
 	enum call_op op;
 	bool directory;            /* for CALL_MAKE and CALL_REMOVE */
+	bool is_urgent;            /* a CALL_MAKE that may overtake the calls of other names */
 	uint64_t since;            /* its change is after this log index */
 	uint64_t after_dir;        /* it waits for the earlier calls of this directory too; or 0 */
 	struct call_name names[2]; /* the second is the target of a rename */

@@ -44,6 +44,7 @@ static void check_queue(const struct schedule *s, const struct dir_queue *q, str
 		n++;
 	}
 	ASSERT(n == q->n_calls);
+	ASSERT(q->urgent == NULL || q->urgent->places[0].queue == q);
 }
 
 static void check_name(const struct waiting_name *w)

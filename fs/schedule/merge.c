@@ -258,6 +258,8 @@ static void add_unsplit(struct schedule *s, const struct call *c, uint64_t now_m
 	} else if (overflows(s, q)) {
 		compare_later(s, q, c, now_ms);
 		schedule_rescue(s, c, now_ms);
+	} else if (c->is_urgent) {
+		calls_overtake(s, c, now_ms);
 	} else if (!merges(q, now_ms) || call_has_two_names(c) || stays_whole(c)) {
 		(void)calls_append(s, c, now_ms); /* the schedule owns it */
 	} else {

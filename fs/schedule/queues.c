@@ -199,6 +199,30 @@ struct scheduled *calls_insert(
 	return call;
 }
 
+/* The first waiting call of the queue behind those that have overtaken, or NULL. */
+static struct queue_place *first_overtaken(const struct dir_queue *q)
+{
+	struct queue_place *place = q->urgent != NULL ? q->urgent->places[0].next : q->places;
+
+	return place != NULL && place->call->state == SCHEDULED_IN_FLIGHT ? place->next : place;
+}
+
+void calls_overtake(struct schedule *s, const struct call *is, uint64_t now_ms)
+{
+	struct dir_queue *q = dir_queue_get(s, is->names[0].dir);
+	struct queue_place *first = first_overtaken(q);
+
+	if (first == NULL) {
+		q->urgent = calls_append(s, is, now_ms);
+	} else if (calls_find_name(s, &is->names[0]) == NULL &&
+		   now_ms < first->call->age.key + SCHEDULE_MERGE_MS) {
+		q->urgent = calls_insert(s, is, first, true);
+		heap_set(&s->by_age, &q->urgent->age, now_ms);
+	} else {
+		(void)calls_append(s, is, now_ms); /* the schedule owns it */
+	}
+}
+
 void calls_hold(struct schedule *s, const struct call *is, uint64_t now_ms)
 {
 	struct scheduled *call = call_new(s, is, now_ms);
@@ -216,6 +240,9 @@ static void place_free(struct schedule *s, struct queue_place *place)
 	q->n_calls--;
 	if (q->comparison == place->call) {
 		q->comparison = NULL;
+	}
+	if (q->urgent == place->call) {
+		q->urgent = NULL;
 	}
 	if (q->places != NULL && q->places->call->state == SCHEDULED_QUEUED) {
 		calls_move(s, q->places->call, SCHEDULED_LISTED);

@@ -14,6 +14,7 @@ struct dir_queue {
 	struct queue_place *places; /* utlist */
 	size_t n_calls;
 	struct scheduled *comparison; /* borrowed: in `places`; or NULL */
+	struct scheduled *urgent;     /* borrowed: the last call that has overtaken; or NULL */
 	uint64_t paid_ms;             /* when its budget of SCHEDULE_BURST calls is whole again */
 	uint64_t busy_until_ms;
 	uint64_t next_ms;        /* while it is busy: of its next call */
@@ -71,6 +72,9 @@ struct scheduled *calls_append(struct schedule *s, const struct call *call, uint
 /* Puts a copy of a call with one queue beside a waiting call, whose age it gets. */
 struct scheduled *calls_insert(
 	struct schedule *s, const struct call *call, struct queue_place *beside, bool before);
+/* Puts a copy of an urgent call before the waiting calls of its queue that are not urgent. It goes
+ * to the end if its name has calls, or if those that it would overtake are late. */
+void calls_overtake(struct schedule *s, const struct call *call, uint64_t now_ms);
 /* Keeps a copy of a call with one name outside the queues. */
 void calls_hold(struct schedule *s, const struct call *call, uint64_t now_ms);
 void calls_remove(struct schedule *s, struct scheduled *call);

@@ -51,6 +51,13 @@ bool schedule_is_moving(const struct schedule *s, uint64_t dir, uint64_t now_ms)
 	return false;
 }
 
+bool schedule_is_urgent(const struct schedule *s, uint64_t dir, uint64_t now_ms)
+{
+	const struct dir_queue *q = dir_queue_find(s, dir);
+
+	return q != NULL && q->urgent != NULL && now_ms < q->urgent->age.key + SCHEDULE_WAIT_MS;
+}
+
 void schedule_thread_runs(struct schedule *s, uint32_t tid)
 {
 	if (tid == s->left_tid) {
@@ -65,7 +72,7 @@ static bool is_paced(const struct queue_place *place, uint64_t now_ms)
 	const struct dir_queue *q = place->queue;
 
 	return now_ms < MIN(q->busy_until_ms, q->next_ms) && place->call->number > q->awaited &&
-	       now_ms < place->call->age.key + SCHEDULE_MERGE_MS;
+	       now_ms < place->call->age.key + SCHEDULE_MERGE_MS && !place->call->is.is_urgent;
 }
 
 /* A call waits only for calls with lower numbers, so the lowest one can always begin. */

@@ -12,6 +12,7 @@
  *     therefore gets one call per tick, and those that have waited for SCHEDULE_MERGE_MS.
  *   - A name that is written again and again has its writes merged from the start.
  *   - The move of a directory is never split, so it hurries the calls before it in both parents.
+ *   - An urgent call overtakes those of other names, and is neither merged nor kept back.
  *   - Memory is bounded. Beyond `calls_max`, a long queue gets a comparison instead of more calls.
  *
  *   add --> QUEUED --near the head--> LISTED --begin--> IN_FLIGHT --end--> freed
@@ -143,6 +144,8 @@ bool schedule_has_dir(const struct schedule *s, uint64_t dir);
 bool schedule_opens(const struct schedule *s, uint64_t inode);
 /* Is a directory about to be moved into or out of this one? A late move does not count. */
 bool schedule_is_moving(const struct schedule *s, uint64_t dir, uint64_t now_ms);
+/* Is an urgent call of this directory about to be made? A late one does not count. */
+bool schedule_is_urgent(const struct schedule *s, uint64_t dir, uint64_t now_ms);
 
 /* A lookup of the thread is about to move a directory from `dir` to `to_dir`. Holds the calls back
  * that would keep the kernel from that, until the thread has got on. Returns whether one is in

@@ -217,7 +217,7 @@ a_watcher_hears_that_files_are_made_and_written() {
 	done
 	done_by 1 '{"write":[{"key":"watched/sub/c","value":"1"}],"remove":[{"key":"watched/b"}]}'
 	answers 200 .version post 1 /cache/replace '{"key":"watched/a","value":"1"}'
-	wanted='DELETE b;CREATE,ISDIR sub;CREATE a;MOVED_TO a;MODIFY a;CLOSE_WRITE,CLOSE a'
+	wanted='CREATE,ISDIR sub;DELETE b;CREATE a;MOVED_TO a;MODIFY a;CLOSE_WRITE,CLOSE a'
 	for machine in 1 2 c1; do
 		wait_until 10 has_lines_at_least "$work/events$machine" 6
 		expect_equal "$wanted" "$(paste -sd';' "$work/events$machine")" "the events on $machine"

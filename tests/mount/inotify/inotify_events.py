@@ -86,6 +86,18 @@ def watch_dirs(*names, **values):
     return watch
 
 
+def commit(values=(), links=(), **fields):
+    """Writes these paths below THERE in one step, and returns the answer."""
+    top = os.path.basename(THERE)
+    writes = [{"key": f"{top}/{path}", "value": "new"} for path in values]
+    writes += [{"key": f"{top}/{path}", "value": "new", "type": "link"} for path in links]
+    curl = ["curl", "-sS", "--unix-socket", f"{CLUSTER}/node1/http.sock", "-d", "@-"]
+    body = json.dumps({"write": writes, **fields})
+    answer = json.loads(subprocess.check_output([*curl, "http://localhost/cache/commit"], input=body, text=True))
+    assert "error" not in answer, answer
+    return answer
+
+
 def change(command, top, watched):
     os.makedirs(f"{top}/d/sub")
     os.mkdir(f"{top}/beside")
@@ -491,6 +503,30 @@ def a_program_does_not_overtake_a_move():
         until(lambda: lag_s() == 0)
         got = watch.rest(new, f"{THERE}/{new}")
         assert f"{new} MOVED_TO job/" in got or is_slow, got
+
+
+def a_program_does_not_overtake_the_new_directory_of_a_commit():
+    """Unless its event takes as long as a program waits for it."""
+    watch = watch_dirs("d")
+    for name in "new", "newer", "newest":
+        last_part = commit([*(f"d/{i}" for i in range(20)), f"d/{name}/f"], more=True)
+        began = time.monotonic()
+        commit(**last_part)
+        os.listdir(f"{MOUNT}/cache")  # the machine has applied the change
+        os.chdir(f"{HERE}/d/{name}")
+        is_slow = time.monotonic() - began >= 0.2
+        until(lambda: lag_s() == 0)
+        got = watch.rest("d", f"{THERE}/d")
+        assert got[0] == f"d CREATE {name}/" or (is_slow and f"d ATTRIB {name}/" in got), got
+
+
+def a_committed_value_has_not_moved():
+    watch = watch_dirs("d")
+    with stopped(*workers(DATA)):  # the watch comes before the events
+        commit(["d/f"])
+        own = Watch(f=f"{HERE}/d/f")
+    watch.take("d MOVED_TO f", "d CLOSE_WRITE f")
+    assert "f MOVE_SELF" not in own.read()
 
 
 @contextlib.contextmanager

@@ -52,6 +52,10 @@ inotifywait_prints_the_new_path_of_a_moved_directory() { on c1; }
 
 a_program_does_not_overtake_a_move() { on 2; }
 
+a_program_does_not_overtake_the_new_directory_of_a_commit() { on 2; }
+
+a_committed_value_has_not_moved() { on 2; }
+
 an_event_in_a_forgotten_parent_makes_no_rename_fail() { on 2; }
 
 a_move_waits_for_a_slow_request() { on 2; }
@@ -212,6 +216,8 @@ run_cases \
 	a_moved_directory_keeps_its_watches \
 	inotifywait_prints_the_new_path_of_a_moved_directory \
 	a_program_does_not_overtake_a_move \
+	a_program_does_not_overtake_the_new_directory_of_a_commit \
+	a_committed_value_has_not_moved \
 	an_event_in_a_forgotten_parent_makes_no_rename_fail \
 	a_move_waits_for_a_slow_request \
 	an_open_substitute_keeps_its_lock_and_takes_no_watch \

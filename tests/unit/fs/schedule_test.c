@@ -473,6 +473,44 @@ static void lookups_wait_for_a_move_unless_it_is_late_or_waits_for_them(void **s
 	assert_false(schedule_yield(&f->s, BUSY, QUIET, 77, f->now_ms));
 }
 
+static void make_urgently(struct fixture *f, const char *name)
+{
+	add(f, (struct call){.op = CALL_MAKE, .is_urgent = true, .names = {name_in(BUSY, name)}});
+}
+
+static void urgent_calls_overtake_a_flood_and_lookups_wait_for_them(void **state)
+{
+	struct fixture *f = *state;
+	struct scheduled *call;
+
+	remove_many(f, BUSY, 2 * SCHEDULE_BURST);
+	call = begin(f);
+	f->now_ms += SCHEDULE_WAIT_MS;
+	assert_false(schedule_is_urgent(&f->s, BUSY, f->now_ms));
+	make_urgently(f, "a");
+	make_urgently(f, "b");
+	schedule_check(&f->s);
+	schedule_end(&f->s, call);
+	expect(f, CALL_MAKE, "a", "");
+	assert_true(schedule_is_urgent(&f->s, BUSY, f->now_ms));
+	assert_false(schedule_is_urgent(&f->s, BUSY, f->now_ms + SCHEDULE_WAIT_MS));
+	expect(f, CALL_MAKE, "b", "");
+	assert_false(schedule_is_urgent(&f->s, BUSY, f->now_ms));
+}
+
+static void an_urgent_call_overtakes_neither_its_own_name_nor_a_late_call(void **state)
+{
+	struct fixture *f = *state;
+
+	change(f, CALL_REMOVE, BUSY, "a");
+	make_urgently(f, "a");
+	f->now_ms += SCHEDULE_MERGE_MS;
+	make_urgently(f, "b");
+	expect(f, CALL_REMOVE, "a", "");
+	expect(f, CALL_MAKE, "a", "");
+	expect(f, CALL_MAKE, "b", "");
+}
+
 static void a_hurry_lets_the_waiting_calls_go_and_no_later_ones(void **state)
 {
 	struct fixture *f = *state;
@@ -560,6 +598,7 @@ static void generate_change(struct model *m)
 
 	if (from->file == 0) {
 		c.op = CALL_MAKE;
+		c.is_urgent = below(m, 4) == 0;
 		left = m->f.index + 1;
 	} else if (c.op >= CALL_RENAME) {
 		c.names[1] = any_name(m);
@@ -749,6 +788,8 @@ int main(void)
 		schedule_test(many_moves_delay_a_quiet_directory_by_one_turn),
 		schedule_test(a_full_schedule_compares_both_parents_of_a_move),
 		schedule_test(lookups_wait_for_a_move_unless_it_is_late_or_waits_for_them),
+		schedule_test(urgent_calls_overtake_a_flood_and_lookups_wait_for_them),
+		schedule_test(an_urgent_call_overtakes_neither_its_own_name_nor_a_late_call),
 		schedule_test(a_hurry_lets_the_waiting_calls_go_and_no_later_ones),
 		schedule_test(a_broken_schedule_is_noticed),
 		cmocka_unit_test(for_each_name_that_has_changed_the_last_event_comes),
