@@ -46,6 +46,14 @@ bool core_commit_is_possible(struct core *core)
 	return core_commit_blocker(core).node == 0;
 }
 
+uint64_t core_commit_index_before_staging(struct core *core)
+{
+	const struct state *s = node_of_core(core)->state;
+	const struct value *oldest = stage_oldest(s);
+
+	return oldest != NULL ? oldest->place - 1 : state_index(s);
+}
+
 struct core_commit *core_commit_new(struct core *core, const struct core_commit_user *user)
 {
 	struct node *n = node_of_core(core);

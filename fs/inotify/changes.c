@@ -114,8 +114,9 @@ static void add_rename(struct inotify *in, const struct core_change *change, uin
  * These events come under the new name. Some recursive watchers ignore a directory that is moved
  * in, so a directory is only made. That is urgent: the call is refused once a program has entered
  * the directory, as a reload after a deploy does. */
-static void add_committed(struct inotify *in, const struct core_change *change, uint64_t since)
+static void add_committed(struct inotify *in, const struct core_change *change)
 {
+	const uint64_t since = change->at.placed - 1; /* a comparison sees when it was staged */
 	struct core_stored placed = change->at;
 	struct call make;
 
@@ -150,7 +151,7 @@ static void add_calls(struct inotify *in, const struct core_change *change, uint
 	} else if (kind == CORE_CHANGE_REMOVED) {
 		add(in, call_on(in, CALL_REMOVE, at, since));
 	} else if (kind == CORE_CHANGE_RENAMED && is_staged(at)) {
-		add_committed(in, change, since);
+		add_committed(in, change);
 	} else if (kind != CORE_CHANGE_MADE) {
 		add_rename(in, change, since);
 	}

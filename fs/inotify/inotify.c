@@ -4,6 +4,7 @@
 #include <utlist.h>
 
 #include "common/guesses.h"
+#include "include/coordfs/cache/commit.h"
 #include "include/coordfs/problem.h"
 #include "include/coordfs/util.h"
 #include "fs/inotify/internal.h"
@@ -88,12 +89,14 @@ static void revert_if_due(struct inotify *in)
 	}
 }
 
-/* Tells the journal up to which index all events are raised. */
+/* Tells the journal up to which index all events are raised. A committed name has the index of its
+ * staging, so the journal's index stays below that of each staged file. */
 static void note_progress(struct inotify *in)
 {
 	if (in->listens && !in->schedule->compares_all) {
-		in->record->index = MAX(
-			schedule_done_index(in->schedule, core_stored_index(in->fs->o.core)), 1);
+		const uint64_t settled = core_commit_index_before_staging(in->fs->o.core);
+
+		in->record->index = MAX(schedule_done_index(in->schedule, settled), 1);
 	}
 }
 

@@ -63,6 +63,11 @@ struct value *stage_find(const struct state *s, uint64_t session, uint64_t stage
 	return value_child(s, s->stage->file, (struct core_name){name.bytes, UNTIL_NUMBER});
 }
 
+const struct value *stage_oldest(const struct state *s)
+{
+	return s->stage->rare->children;
+}
+
 bool value_is_staged(const struct value *v)
 {
 	while (v->dir != NULL) {

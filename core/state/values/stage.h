@@ -25,6 +25,8 @@
 
 /* NULL: there is none. */
 struct value *stage_find(const struct state *s, uint64_t session, uint64_t stage, uint32_t number);
+/* NULL: nothing is staged. */
+const struct value *stage_oldest(const struct state *s);
 /* Is the value staged, or below a staged directory? */
 bool value_is_staged(const struct value *v);
 /* What the session has staged, as quotas count it; and the part of that of the stage's token. */

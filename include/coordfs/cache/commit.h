@@ -139,4 +139,8 @@ uint64_t core_commit_version(const struct core_commit *commit, size_t write);
 bool core_commit_found(const struct core_commit *commit, size_t condition,
 	struct core_commit_condition *ret_found);
 
+/* The log index before the oldest file that any node has staged and not committed. Without such a
+ * file, the index that main memory has. */
+uint64_t core_commit_index_before_staging(struct core *core);
+
 #endif

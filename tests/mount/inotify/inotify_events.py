@@ -355,6 +355,19 @@ def watches_survive_a_restart_and_a_kill():
     assert not any(event.startswith("quiet") for event in got + watch.rest("quiet", f"{THERE}/quiet"))
 
 
+def the_events_of_a_commit_survive_a_kill():
+    """Both commits have staged their files before an event that is raised, and end after it."""
+    watch = watch_dirs("d")
+    before, during = (commit([f"d/{name}/f"], [f"d/{name}-link"], more=True) for name in ("before", "during"))
+    watch.rest("d", f"{THERE}/d")
+    with covered():
+        commit(**before)
+        mc("kill")
+    commit(**during)
+    mc("start")
+    watch.take("d MOVED_TO before/", "d MOVED_TO before-link", "d MOVED_TO during/", "d MOVED_TO during-link")
+
+
 @contextlib.contextmanager
 def covered():
     """Mounts a local directory with the same names over the mount point, and checks that it stays as it is."""

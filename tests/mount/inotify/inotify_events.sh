@@ -74,6 +74,9 @@ a_restart_raises_the_waiting_events_first() { on c1; }
 # Checks V16.
 watches_survive_a_restart_and_a_kill() { on 2 c1; }
 
+# Checks V10.
+the_events_of_a_commit_survive_a_kill() { on c1; } # a commit may wait for a killed server
+
 programs_run_and_keep_their_directory() {
 	on 2
 	grep 'guess="directory_not_entered"} [1-9]' "$(mnt 2)/status/metrics"
@@ -225,6 +228,7 @@ run_cases \
 	events_wait_while_the_mount_is_read_only \
 	a_restart_raises_the_waiting_events_first \
 	watches_survive_a_restart_and_a_kill \
+	the_events_of_a_commit_survive_a_kill \
 	programs_run_and_keep_their_directory \
 	a_blocked_directory_does_not_block_others \
 	events_wait_while_the_mount_is_covered \
