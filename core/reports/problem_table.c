@@ -255,7 +255,9 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"give all nodes the same --store. If Redis has lost data, copy the missing keys "
 		"from its backup, and requeue the dead letters. Do not replace its data by the "
 		"backup: that loses all newer bytes. After a failover, the former master has the "
-		"keys until it becomes a replica. Remove what cannot be brought back",
+		"keys until it becomes a replica. Remove what cannot be brought back: "
+		"former values with `coordctl history --forget KEY`, for each "
+		"store.former_missing in the log",
 		.see = "reference/redis.md#lost-bytes",
 		.cause = "Redis lacks the bytes of jobs, values or former values. Or within "
 			 "`--worry-after`, a client or a node without `--store` could not get such "

@@ -13,7 +13,9 @@
  * answered.
  */
 #include <inttypes.h>
+#include <xxhash.h>
 
+#include "core/state/history/history.h"
 #include "core/store/internal.h"
 #include "include/coordfs/problem.h"
 
@@ -66,6 +68,9 @@ static void end(struct node *n, struct check *c)
 	references_fini(&c->references);
 	c->step = CHECK_RESTS;
 	c->has_counts = has_found_any(c);
+	if (c->missing[REFERRER_FORMER_VALUE] == 0) {
+		c->named = 0;
+	}
 	if (c->has_counts) {
 		report(n, "");
 		c->due_ms = n->now_ms + MIN(MAX(REST_MS, REST_FACTOR * took_ms), REST_MAX_MS);
@@ -114,6 +119,24 @@ static bool has_caught_up(struct node *n, struct check *c)
 	       state_index(n->state) >= c->committed;
 }
 
+/* Nobody meets a lost former value by chance, and its remedy needs its key. So the log names the
+ * first one of each check, unless the check before has named the same. */
+static void name_former_value(struct node *n, struct check *c, const struct reference *ref)
+{
+	const struct history_entry *e = references_entry(&c->references, n, ref);
+	char quoted[TRACE_NAME_BYTES(HISTORY_PATH_MAX)];
+	struct history_path path;
+	uint64_t hash;
+
+	history_path_of(e->name, &path);
+	hash = XXH3_64bits(path.bytes, path.len);
+	if (hash != c->named) {
+		c->named = hash;
+		TRACE(&n->o.raft.trace, TRACE_WARN, "store.former_missing", "key=%s",
+			trace_name(quoted, path.bytes, path.len));
+	}
+}
+
 static void count(struct node *n, struct check *c)
 {
 	const struct references *r = &c->references;
@@ -126,7 +149,9 @@ static void count(struct node *n, struct check *c)
 			c->is_last = c->is_last && references_are_done(r);
 		} else if (r->at[i].number != c->last_counted) {
 			c->last_counted = r->at[i].number;
-			c->missing[r->kind]++;
+			if (c->missing[r->kind]++ == 0 && r->kind == REFERRER_FORMER_VALUE) {
+				name_former_value(n, c, &r->at[i]);
+			}
 		}
 	}
 	if (has_found_any(c) && !c->has_counts) {

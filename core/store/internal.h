@@ -43,6 +43,7 @@ struct check {
 	struct references references;
 	uint64_t missing[REFERRERS_]; /* so far */
 	uint64_t last_counted;        /* the number of a referrer; 0: none yet */
+	uint64_t named; /* hash of the key in the last store.former_missing; 0: none */
 	/* Of the slice: */
 	bool is_last;
 	uint64_t first_request;

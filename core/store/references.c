@@ -142,11 +142,14 @@ static bool value_has(const struct value *v, const struct reference *ref)
 	return v != NULL && (has_piece(v->data, ref) || has_piece(v->rare->draft, ref));
 }
 
-static bool history_has(const struct history *h, const struct reference *ref)
+const struct history_entry *references_entry(
+	const struct references *r, const struct node *n, const struct reference *ref)
 {
-	const size_t n = h != NULL ? history_ring_until_serial(&h->entries, ref->owner) : 0;
+	const struct history *h = history_of(r, n->state);
+	const size_t count = h != NULL ? history_ring_until_serial(&h->entries, ref->owner) : 0;
+	const struct history_entry *e = count > 0 ? history_ring_at(&h->entries, count - 1) : NULL;
 
-	return n > 0 && has_piece(history_ring_at(&h->entries, n - 1)->data, ref);
+	return e != NULL && has_piece(e->data, ref) ? e : NULL;
 }
 
 /* --- queues --------------------------------------------------------------------------------- */
@@ -254,7 +257,7 @@ bool references_has(const struct references *r, const struct node *n, const stru
 		return value_has(state_value(n->state, ref->owner), ref);
 	}
 	if (r->kind == REFERRER_FORMER_VALUE) {
-		return history_has(history_of(r, n->state), ref);
+		return references_entry(r, n, ref) != NULL;
 	}
 	return queue_has(state_queue_of_serial(n->state, ref->owner), ref);
 }

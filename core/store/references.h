@@ -64,6 +64,9 @@ void references_next(struct references *r, const struct node *n);
 bool references_are_done(const struct references *r);
 /* Does the state still have this reference of the slice, at the same place? */
 bool references_has(const struct references *r, const struct node *n, const struct reference *ref);
+/* The entry that has this reference to a former value. NULL: none any more. */
+const struct history_entry *references_entry(
+	const struct references *r, const struct node *n, const struct reference *ref);
 void references_event(struct references *r, const struct queue_event *e);
 void references_fini(struct references *r);
 

@@ -543,6 +543,12 @@ const struct log_row log_rows[] = {
 		"Redis could not be used for 3 seconds. Calls that need it wait, and fail after "
 		"--timeo. The line store.ok marks the end",
 		.remedy_of = "store_fault", .see = "reference/redis.md#failures"},
+	{"store.former_missing", "warning",
+		"Redis lacks the bytes of a former value of this key. The next such key is named "
+		"when this one is settled",
+		"copy the missing keys from a backup of Redis, or erase all former values of the "
+		"key with `coordctl history --forget KEY`",
+		.see = "reference/redis.md#lost-bytes"},
 	{"store.ignored", "warning",
 		"this client ignores --store, because its server uses Redis for it",
 		"remove the options that begin with --store, and the password, from this machine",

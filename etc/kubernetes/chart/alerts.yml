@@ -297,7 +297,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: a message or value was not found in Redis"
-          description: "Next step: give all nodes the same --store. If Redis has lost data, copy the missing keys from its backup, and requeue the dead letters. Do not replace its data by the backup: that loses all newer bytes. After a failover, the former master has the keys until it becomes a replica. Remove what cannot be brought back."
+          description: "Next step: give all nodes the same --store. If Redis has lost data, copy the missing keys from its backup, and requeue the dead letters. Do not replace its data by the backup: that loses all newer bytes. After a failover, the former master has the keys until it becomes a replica. Remove what cannot be brought back: former values with `coordctl history --forget KEY`, for each store.former_missing in the log."
       - alert: CoordfsNoExitStatus
         expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="no_exit_status"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
           or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="no_exit_status"}, "node", "$1", "exported_node", "(.+)"))

@@ -85,6 +85,25 @@ a_restart_is_checked_at_once_and_the_count_lasts() {
 	becomes_well 1
 }
 
+a_lost_value_that_is_written_anew_leads_to_its_history() {
+	local i
+	fill --check-every 1s
+	xargs redis-cli -e -p "$base" del <value
+	counts 0 2 0
+	for i in 1 2; do
+		head -c 9000 /dev/urandom | ctl put --replace "kept/$i"
+	done
+	for i in 1 2; do
+		counts 0 0 $((3 - i))
+		wait_until 10 grep "store.former_missing key=\"kept/$i\"" "$cluster/node1/coordd.log"
+		status_on 1 | grep -e 'history --forget KEY'
+		ctl history --forget "kept/$i"
+	done
+	becomes_well 1
+	expect_equal 2 "$(grep -c store.former_missing "$cluster/node1/coordd.log")" "lines in the log"
+}
+
 run_cases \
+	a_lost_value_that_is_written_anew_leads_to_its_history \
 	the_regular_check_counts_what_is_lost_in_any_way \
 	a_restart_is_checked_at_once_and_the_count_lasts
