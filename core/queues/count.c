@@ -129,13 +129,18 @@ void counts_repeat_expected(struct node *n, uint64_t owner)
 	}
 }
 
+void counts_note_reader(struct node *n, uint64_t queue)
+{
+	struct expected_worker *e = expected_of(n, (struct expected_key){.queue = queue});
+
+	e->until_ms = n->now_ms + MAX(n->o.worry_ms, FRESH_MS);
+	keep_expected(n, e);
+}
+
 void counts_note_worker(struct node *n, uint64_t queue, uint64_t machine)
 {
 	if (state_queue_of_serial(n->state, queue) != NULL) {
-		struct expected_worker *e = expected_of(n, (struct expected_key){.queue = queue});
-
-		e->until_ms = n->now_ms + MAX(n->o.worry_ms, FRESH_MS);
-		keep_expected(n, e);
+		counts_note_reader(n, queue);
 		(void)machine_seen(n, queue, machine);
 	}
 }

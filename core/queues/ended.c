@@ -19,10 +19,8 @@ static void add(struct failures *f, const struct delivery *d)
 {
 	const size_t at = f->text.len;
 
-	worker_blame(&d->worker,
-		d->overdue ? "has not finished within the timeout of the queue"
-			   : CORE_REASON_VANISHED,
-		&f->text);
+	worker_blame(
+		&d->worker, d->overdue ? FAILING_REASON_OVERDUE : CORE_REASON_VANISHED, &f->text);
 	f->ids[f->n] = d->id;
 	f->attempts[f->n] = d->attempt;
 	f->reasons[f->n++].len = f->text.len - at;

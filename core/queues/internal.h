@@ -618,6 +618,8 @@ bool counts_answer(struct node *n); /* true: something was answered */
 bool counts_expect_worker(const struct node *n, uint64_t queue);
 /* On the owner: this machine_id() has a worker of the queue that is busy or pauses. */
 void counts_note_worker(struct node *n, uint64_t queue, uint64_t machine);
+/* The same for reports only: no last delivery waits for its machine. The queue exists. */
+void counts_note_reader(struct node *n, uint64_t queue);
 /* Tell the owner at once of the workers that this node expects for its queues. */
 void counts_repeat_expected(struct node *n, uint64_t owner);
 /* What the owner has answered in the last seconds; NULL: nothing. */

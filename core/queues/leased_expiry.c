@@ -61,7 +61,7 @@ static void submit(struct node *n, struct expired *e)
 	} else {
 		worker_blame(&e->first->worker,
 			e->why == EXPIRY_LEASE ? "has not renewed its lease in time"
-					       : "has not finished within the timeout of the queue",
+					       : FAILING_REASON_OVERDUE,
 			&text);
 		for (size_t i = 0; i < e->of.n; i++) {
 			reasons[i] = wire_name(text.data, text.len);

@@ -98,7 +98,7 @@ static cJSON *failure_of(const struct worker *w, const struct run_end *end)
 	cJSON *body = message_hold(&w->message);
 	int len;
 
-	if (is_overdue(end)) {
+	if (is_overdue(end)) { /* the status knows this word: FAILING_REASON_TIMEOUT */
 		(void)snprintf(what, sizeof what, "timeout%s",
 			end->outcome == RUN_MAX_TIME ? " (--max-time)" : "");
 	} else if (end->outcome == RUN_LOST) {

@@ -13,8 +13,9 @@
 #define ASKED_MAX 100u   /* queues; each costs a frame to its owner */
 /* Without a timeout, a job counts as hung after so many times --worry-after. Arbitrary. */
 #define HUNG_WORRIES UINT64_C(10)
-#define RATE_TURNS 4u /* arbitrary */
-#define NOTES 4u      /* of a long run, in each --worry-after; arbitrary */
+#define RATE_TURNS 4u         /* arbitrary */
+#define NOTES 4u              /* of a long run, in each --worry-after; arbitrary */
+#define FORMAT_WITH_NOTES 13u /* an owner that lacks it notes no long run */
 
 /* Has the first message waited for long? Nobody is meant to read dead letters, or delayed
  * messages. */
@@ -69,12 +70,17 @@ static bool has_jobs_to_do(const struct queue *q)
 	return queue_undone(q) > 0 && !q->attr.paused && !queue_is_dead_letters(q) && q->of == NULL;
 }
 
+/* The time between two deliveries that the rate asks for. */
+static uint64_t turn_ms(const struct queue *q)
+{
+	return q->attr.rate != 0 ? DAY_MS / MAX(rate_per_day(q->attr.rate), 1) : 0;
+}
+
 /* A slow rate explains the wait only until it has allowed a few deliveries. */
 static bool is_excused_by_rate(const struct node *n, const struct queue *q)
 {
 	return queue_waits_for_rate(n, q) &&
-	       waited_ms(n, q) <
-		       n->o.worry_ms + RATE_TURNS * DAY_MS / MAX(rate_per_day(q->attr.rate), 1);
+	       waited_ms(n, q) < n->o.worry_ms + RATE_TURNS * turn_ms(q);
 }
 
 /* Have jobs waited for long, and none was done? A job that has come back from a delay looks new. */
@@ -105,11 +111,17 @@ static bool is_unread(const struct activity *a)
 	return a->counts.in_flight == 0 && a->counts.consumers == 0 && !a->counts.expected;
 }
 
-/* The rule for the result: jobs have waited for --worry-after, and none was done or has been
- * running all that time. A run that began within that time may still become such a one. */
+/* For how long has the oldest job been running? 0: none is. */
+static uint64_t run_ms(const struct activity *a)
+{
+	return a->counts.in_flight > 0 ? a->slowest.age_ms + a->age_ms : 0;
+}
+
+/* The rule for the result: jobs had waited for --worry-after without a success before any present
+ * run began. A long run excuses itself, because its notes restart the wait: failing_note_run(). */
 static bool is_stalled(const struct node *n, const struct queue *q, const struct activity *a)
 {
-	const uint64_t worry_ms = n->o.worry_ms, run_ms = a->slowest.age_ms;
+	const uint64_t worry_ms = n->o.worry_ms;
 
 	if (!may_be_stalled(n, q) || waited_ms(n, q) < worry_ms + a->age_ms) {
 		return false;
@@ -117,8 +129,10 @@ static bool is_stalled(const struct node *n, const struct queue *q, const struct
 	if (q->failing.waiting_unix_ms == 0) { /* this client does not hear of successes */
 		return is_unread(a);
 	}
-	return a->counts.in_flight == 0 ||
-	       (run_ms < worry_ms && waited_ms(n, q) > worry_ms + a->age_ms + run_ms);
+	if (run_ms(a) >= worry_ms && members_lacking(n, FORMAT_WITH_NOTES) != 0) {
+		return false;
+	}
+	return waited_ms(n, q) >= worry_ms + run_ms(a);
 }
 
 static void add_failing(const struct problems *p, const struct queue *q)
@@ -143,12 +157,13 @@ static void add_failing(const struct problems *p, const struct queue *q)
 		to_retry, to_retry == 1 ? "job waits" : "jobs wait");
 }
 
-/* The queue is stalled, and its first message is old. Recent setbacks and retry delays are left to
- * queue_failing. */
-static void find_stuck(const struct problems *p, const struct queue *q, const struct activity *a)
+/* The queue is stalled, and its first message is old. Retry delays are left to queue_failing, and
+ * so is a setback until the next run is overdue. Returns whether it has found a problem. */
+static bool find_stuck(const struct problems *p, const struct queue *q, const struct activity *a)
 {
 	const struct node *n = p->node;
 	const struct failing *f = &q->failing;
+	const uint64_t setback_unix_ms = MAX(f->last_unix_ms, f->put_off_unix_ms);
 	const uint64_t depth = q->messages.depth;
 	const char *messages = depth == 1 ? "message" : "messages";
 	const struct span oldest = span_since(n, queue_oldest_unix_ms(n, q));
@@ -158,14 +173,17 @@ static void find_stuck(const struct problems *p, const struct queue *q, const st
 	if (is_unread(a)) {
 		problems_add(p, found, "nobody reads it: %" PRIu64 " %s, waiting for up to %s",
 			depth, messages, oldest.text);
-	} else if (depth > q->n_retrying &&
-		   is_long_ago(n, MAX(f->last_unix_ms, f->put_off_unix_ms))) {
+		return true;
+	}
+	if (depth > q->n_retrying && is_long_ago(n, setback_unix_ms + turn_ms(q) + run_ms(a))) {
 		found.advice = "see why in the logs of its workers, which `coordctl queue workers "
 			       "NAME` lists. If they are busy with other queues, start more";
 		problems_add(p, found,
 			"its workers finish no job: %" PRIu64 " %s, waiting for up to %s", depth,
 			messages, oldest.text);
+		return true;
 	}
+	return false;
 }
 
 /* The causes only choose the name of the problem and its advice. */
@@ -177,15 +195,16 @@ static void find_undone_jobs(const struct problems *p, const struct queue *q)
 	const bool stalled = is_known && is_stalled(n, q, &a);
 	const bool runs = is_known && a.counts.in_flight > 0;
 	/* One bad job beside a long one says nothing about the queue. */
-	const bool has_long_job = runs && a.slowest.age_ms + a.age_ms >= n->o.worry_ms;
+	const bool has_long_job = runs && run_ms(&a) >= n->o.worry_ms;
 
 	if ((stalled && failing_has_setbacks(&q->failing)) ||
 		(keeps_failing(n, q) && (queue_to_retry(q) > 1 || (runs && !has_long_job)))) {
 		add_failing(p, q);
 	}
-	if (stalled && is_old(n, q)) {
-		find_stuck(p, q, &a);
-	} else if (runs && is_old(n, q)) {
+	if (!is_old(n, q) || (stalled && find_stuck(p, q, &a))) {
+		return;
+	}
+	if (runs) {
 		find_long_job(p, q, &a.counts, &a.slowest);
 	}
 }

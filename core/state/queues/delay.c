@@ -102,6 +102,7 @@ void delay_put_off(
 		m.deliveries != delay.attempt) {
 		return;
 	}
+	queue_touch(s, q);
 	q->failing.put_off_unix_ms = s->unix_ms;
 	delayed = queue_beside(s, q, CORE_QUEUE_DELAYED);
 	delay.id = queue_transfer(s, q, delayed, &m);

@@ -1,8 +1,8 @@
 /*
  * failing.h - whether the jobs of a queue get done, for reports and for pausing workers.
  *
- * No command depends on it, and it is in no snapshot of a server: a node knows what it has
- * applied. A client gets it from its server.
+ * No command depends on it. The snapshot of a server has only the setbacks since the last success,
+ * so the times begin again there. A client gets it from its server.
  */
 #ifndef COORDFS_STATE_QUEUES_FAILING_H
 #define COORDFS_STATE_QUEUES_FAILING_H
@@ -20,9 +20,14 @@
 	1000u /* runs that are lost within this time count as one; arbitrary                       \
 	       */
 
+/* The reason of a run that has timed out begins with the first of these, if it comes from coordctl,
+ * or ends with the second. */
+#define FAILING_REASON_TIMEOUT "timeout "
+#define FAILING_REASON_OVERDUE "has not finished within the timeout of the queue"
+
 struct failing {
-	/* Since this time, jobs have waited, and none was done or has run for long. 0: unknown, as
-	 * from a server of 0.8.0. */
+	uint64_t undone_unix_ms; /* since this time, jobs have waited, and none was done */
+	/* The same, and none has run for long. 0: unknown, as from a server of 0.8.0. */
 	uint64_t waiting_unix_ms;
 	uint64_t running_unix_ms; /* of the last failing_note_run() */
 	uint64_t runs;            /* that were noted since the last success */
@@ -42,12 +47,16 @@ static inline bool failing_has_setbacks(const struct failing *f)
 	return f->count > 0 || f->put_off_unix_ms != 0;
 }
 
+static inline void failing_begin_wait(struct failing *f, uint64_t unix_ms)
+{
+	f->undone_unix_ms = f->waiting_unix_ms = unix_ms;
+}
+
 /* Jobs begin to wait, and those of earlier setbacks are dead or removed. */
 static inline void failing_note_first_job(struct failing *f, uint64_t unix_ms)
 {
-	*f = (struct failing){.waiting_unix_ms = unix_ms,
-		.done_unix_ms = f->done_unix_ms,
-		.unexplained = f->unexplained};
+	*f = (struct failing){.done_unix_ms = f->done_unix_ms, .unexplained = f->unexplained};
+	failing_begin_wait(f, unix_ms);
 }
 
 /* A run has lasted for long, or was lost. The next one gets the whole time again, but runs that
@@ -79,6 +88,12 @@ static inline void failing_note_failure(struct failing *f, uint64_t to_retry, ui
 	f->unexplained = failing_unexplained(f, to_retry) + (attempt == 1);
 }
 
+/* The last failure was a timeout. So the run was no long job, and has been failing all along. */
+static inline void failing_note_timeout(struct failing *f)
+{
+	f->first_unix_ms = MIN(f->first_unix_ms, f->undone_unix_ms);
+}
+
 static inline void failing_note_loss(
 	struct failing *f, uint64_t to_retry, uint32_t attempt, uint64_t unix_ms)
 {
@@ -90,9 +105,9 @@ static inline void failing_note_success(struct failing *f, uint64_t to_retry, ui
 {
 	const uint64_t unexplained = failing_unexplained(f, to_retry);
 
-	*f = (struct failing){.waiting_unix_ms = unix_ms,
-		.done_unix_ms = unix_ms,
+	*f = (struct failing){.done_unix_ms = unix_ms,
 		.unexplained = unexplained - MIN(unexplained, FAILING_EXPLAINED)};
+	failing_begin_wait(f, unix_ms);
 }
 
 #endif

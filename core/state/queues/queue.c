@@ -260,7 +260,7 @@ static void set_settings(struct state *s, struct queue *q, const Wire__QueueSetA
 	QUEUE_SETTINGS(TAKE_SETTING)
 	if (q->attr.paused != was_paused) {
 		q->paused_unix_ms = q->attr.paused ? s->unix_ms : 0;
-		q->failing.waiting_unix_ms = s->unix_ms;
+		failing_begin_wait(&q->failing, s->unix_ms);
 	}
 	finished_plan(s, q);
 }
@@ -539,6 +539,7 @@ static void finish(
 	if (queue_is_dead_letters(q)) {
 		removals_add(s, q, e.id);
 	}
+	queue_touch(s, q);
 	failing_note_success(&q->failing, queue_to_retry(q), s->unix_ms);
 	(void)message_remove(s, q, e.id); /* cannot fail */
 	if (job != NULL) {
@@ -548,7 +549,7 @@ static void finish(
 	queue_tell(s, &e);
 }
 
-static void take_notes(const struct state *s, struct queue *q, const Wire__QueueAck *cmd)
+static void take_notes(struct state *s, struct queue *q, const Wire__QueueAck *cmd)
 {
 	const ProtobufCBinaryData *reason = &cmd->return_reason;
 
@@ -557,6 +558,7 @@ static void take_notes(const struct state *s, struct queue *q, const Wire__Queue
 		tell_of(s, q, QUEUE_NOTED);
 	}
 	if (reason->len > 0) {
+		queue_touch(s, q);
 		free(q->return_reason);
 		q->return_reason =
 			strndup((const char *)reason->data, MIN(reason->len, CORE_REASON_MAX));
@@ -661,26 +663,30 @@ static void set_reason(struct state *s, struct queue *q, const Wire__QueueFail *
 	}
 }
 
-/* Was the run lost with its coordd? Only the reason says so in the commands of all releases. */
-static bool is_loss(const Wire__QueueFail *cmd, size_t i)
+/* Does the reason begin with `head`, or end with `tail`? Only the reason says how a run has ended
+ * in the commands of all releases. */
+static bool reason_has(const Wire__QueueFail *cmd, size_t i, const char *head, const char *tail)
 {
-	const size_t head = strlen(CORE_REASON_LOST_TOUCH), tail = strlen(CORE_REASON_VANISHED);
+	const size_t head_len = strlen(head), tail_len = strlen(tail);
 	const ProtobufCBinaryData r = i < cmd->n_reasons ? cmd->reasons[i] : wire_name(NULL, 0);
 
-	return (r.len >= head && memcmp(r.data, CORE_REASON_LOST_TOUCH, head) == 0) ||
-	       (r.len >= tail && memcmp(r.data + r.len - tail, CORE_REASON_VANISHED, tail) == 0);
+	return (r.len >= head_len && memcmp(r.data, head, head_len) == 0) ||
+	       (r.len >= tail_len && memcmp(r.data + r.len - tail_len, tail, tail_len) == 0);
 }
 
-static void note_failure(
-	const struct state *s, struct queue *q, const struct queue_event *e, bool is_lost)
+static void note_failure(struct state *s, struct queue *q, const struct queue_event *e,
+	const Wire__QueueFail *cmd, size_t i)
 {
+	queue_touch(s, q);
 	q->n_failed++;
 	free(TAKE(q->return_reason));
-	if (is_lost) {
+	if (reason_has(cmd, i, CORE_REASON_LOST_TOUCH, CORE_REASON_VANISHED)) {
 		failing_note_loss(&q->failing, queue_to_retry(q), e->attempt, s->unix_ms);
-	} else {
-		failing_note_failure(
-			&q->failing, queue_to_retry(q), e->public_id, e->attempt, s->unix_ms);
+		return;
+	}
+	failing_note_failure(&q->failing, queue_to_retry(q), e->public_id, e->attempt, s->unix_ms);
+	if (reason_has(cmd, i, FAILING_REASON_TIMEOUT, FAILING_REASON_OVERDUE)) {
+		failing_note_timeout(&q->failing);
 	}
 }
 
@@ -717,7 +723,7 @@ static enum status fail(struct state *s, const Wire__QueueFail *cmd)
 		if (!message_count_failure(s, q, e.id, e.attempt)) {
 			continue;
 		}
-		note_failure(s, q, &e, is_loss(cmd, i));
+		note_failure(s, q, &e, cmd, i);
 		set_reason(s, q, cmd, i);
 		if (cmd->avoid && cmd->machine != 0 && s->command->format >= WIRE_FORMAT_MACHINES) {
 			label_add_failed_on(s, q, e.id, cmd->machine);

@@ -7,6 +7,14 @@
 
 #include "core/state/scratch.h"
 
+static void read_setbacks(struct failing *f, const Wire__QueueSummary *w)
+{
+	f->count = w->failures;
+	f->first_unix_ms = f->last_unix_ms = w->last_failure_unix_ms;
+	f->last_id = w->last_failed_id;
+	f->put_off_unix_ms = w->put_off_unix_ms;
+}
+
 static void read_summary(struct queue *q, const Wire__QueueSummary *w)
 {
 	q->messages.depth = w->depth;
@@ -22,13 +30,10 @@ static void read_summary(struct queue *q, const Wire__QueueSummary *w)
 	q->n_keys = w->keys;
 	q->n_retried = w->retried;
 	q->n_with_reason = w->with_reason;
-	q->failing = (struct failing){.waiting_unix_ms = w->waiting_unix_ms,
-		.put_off_unix_ms = w->put_off_unix_ms,
-		.count = w->failures,
-		.first_unix_ms = w->first_failure_unix_ms,
-		.last_unix_ms = w->last_failure_unix_ms,
-		.last_id = w->last_failed_id,
-		.unexplained = w->unexplained};
+	q->failing = (struct failing){
+		.waiting_unix_ms = w->waiting_unix_ms, .unexplained = w->unexplained};
+	read_setbacks(&q->failing, w);
+	q->failing.first_unix_ms = w->first_failure_unix_ms;
 }
 
 void queue_from_wire(struct state *s, struct queue *q, const Wire__SnapQueue *w)
@@ -47,6 +52,8 @@ void queue_from_wire(struct state *s, struct queue *q, const Wire__SnapQueue *w)
 	q->failing.unexplained = UINT64_MAX;
 	if (s->thin && w->summary != NULL) {
 		read_summary(q, w->summary);
+	} else if (w->summary != NULL) {
+		read_setbacks(&q->failing, w->summary);
 	}
 }
 

@@ -11,9 +11,19 @@
 #include "core/state/queues/last_run.h"
 #include "core/state/queues/leased.h"
 
-static void summarize(const struct state *s, const struct queue *q, Wire__QueueSummary *w)
+/* These are the same on all servers, whichever snapshot each has started from. */
+static void summarize_setbacks(const struct failing *f, Wire__QueueSummary *w)
 {
 	wire__queue_summary__init(w);
+	w->failures = f->count;
+	w->last_failure_unix_ms = f->last_unix_ms;
+	w->last_failed_id = f->last_id;
+	w->put_off_unix_ms = f->put_off_unix_ms;
+}
+
+static void summarize(const struct state *s, const struct queue *q, Wire__QueueSummary *w)
+{
+	summarize_setbacks(&q->failing, w);
 	w->depth = q->messages.depth;
 	w->bytes = q->messages.bytes;
 	w->last_id = queue_last_id(q);
@@ -24,14 +34,8 @@ static void summarize(const struct state *s, const struct queue *q, Wire__QueueS
 	w->retried = q->n_retried;
 	w->with_reason = q->n_with_reason;
 	w->unexplained = failing_unexplained(&q->failing, queue_to_retry(q));
-	if (q->failing.count > 0) {
-		w->failures = q->failing.count;
-		w->first_failure_unix_ms = q->failing.first_unix_ms;
-		w->last_failure_unix_ms = q->failing.last_unix_ms;
-	}
-	w->last_failed_id = q->failing.last_id;
+	w->first_failure_unix_ms = q->failing.first_unix_ms;
 	w->waiting_unix_ms = q->failing.waiting_unix_ms;
-	w->put_off_unix_ms = q->failing.put_off_unix_ms;
 	if (s->hooks.oldest_unix_ms != NULL) {
 		w->oldest_unix_ms = s->hooks.oldest_unix_ms(s->hooks.ctx, q);
 	}
@@ -59,6 +63,9 @@ void queue_to_wire(
 	if (thin) {
 		w->summary = &ret_wire->summary;
 		summarize(s, q, w->summary);
+	} else if (failing_has_setbacks(&q->failing)) {
+		w->summary = &ret_wire->summary;
+		summarize_setbacks(&q->failing, w->summary);
 	}
 }
 

@@ -76,8 +76,8 @@ struct queue *queue_new(struct state *s, const void *name, size_t name_len, uint
 	q->attr = *attr;
 	q->backlog = s->backlog;
 	q->changed_unix_ms = s->unix_ms;
-	q->failing.waiting_unix_ms = s->unix_ms; /* for the jobs in a snapshot */
-	q->snap_mark = s->snap_mark;             /* not part of a snapshot in progress */
+	failing_begin_wait(&q->failing, s->unix_ms); /* for the jobs in a snapshot */
+	q->snap_mark = s->snap_mark;                 /* not part of a snapshot in progress */
 	q->thin_mark = s->thin_mark;
 	take_name(s, q, name, name_len);
 	HASH_ADD(hh_serial, s->queues_by_serial, serial, sizeof q->serial, q);

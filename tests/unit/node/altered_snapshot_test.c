@@ -34,7 +34,8 @@ static const struct field_rule not_compared[] = {
 	 "SnapValue.changed_unix_ms .draft .draft_size .draft_bytes SnapValue.share",
 		.is_left_out = true},
 	{"SnapQueue.changed_unix_ms .paused_unix_ms .died .dropped_lines .removed .removals "
-	 ".expired_id .gives_until_ms .shed_id .shed_done_ms .protect SnapQueue.share",
+	 ".expired_id .gives_until_ms .shed_id .shed_done_ms .protect SnapQueue.share "
+	 "SnapQueue.summary",
 		.is_left_out = true},
 	{"SnapLock.value SnapLock.serial SnapLock.share SnapClaim.seq SnapClaim.uid SnapClaim.kind "
 	 "SnapClaim.share .task .opener .since_unix_ms .lease_ms .slots .notice .notice_until_ms "

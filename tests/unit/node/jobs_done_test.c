@@ -46,6 +46,7 @@ struct day {
 	uint64_t run_min_ms, run_max_ms, rest_max_ms;
 	bool takes_jobs;
 	bool says_it_is_there;
+	bool never_waits;       /* as with O_NONBLOCK */
 	unsigned interruptions; /* since the last success */
 };
 
@@ -137,7 +138,7 @@ static void work(struct day *d, struct worker *k)
 		end_run(d, k, draw_ending(d));
 	}
 	if (k->state == RESTS && w->now >= k->until_ms && d->takes_jobs) {
-		pop(w, k->node, &k->one);
+		pop_as(w, k->node, !d->never_waits, &k->one);
 		k->state = ASKS;
 	}
 }
@@ -178,6 +179,31 @@ static void stop_node(struct day *d, uint64_t id)
 		if (d->workers[i].node == id) {
 			d->workers[i] = (struct worker){.node = id};
 		}
+	}
+}
+
+static void live_with_warning(struct day *d, uint64_t ms)
+{
+	for (const uint64_t end_ms = d->w->now + ms; d->w->now < end_ms;) {
+		step(d);
+		for (uint64_t id = 1; id <= CLIENT; id++) {
+			assert_true(reports(d->w, id, "queue_failing"));
+			assert_false(reports(d->w, id, "queue_stuck"));
+		}
+	}
+}
+
+static void restart_from_snapshots(struct day *d)
+{
+	for (uint64_t id = 2; id <= 3; id++) {
+		const uint64_t index = core_snapshot_take(core_at(d->w, id));
+
+		flush(d->w, id);
+		a_while(d->w);
+		assert_true(raft_snapshot_index(node_at(d->w, id)->raft) >= index);
+		stop_node(d, id);
+		restart(d->w, id);
+		pass(d->w, 3000);
 	}
 }
 
@@ -274,6 +300,119 @@ static void a_slow_rate_only_delays_that_problem(void **state)
 	}
 }
 
+static void failures_at_a_slow_rate_are_only_a_warning(void **state)
+{
+	const uint64_t interval_ms = 3 * WORRY_MS;
+
+	for (unsigned never_waits = 0; never_waits <= 1; never_waits++) {
+		struct day d;
+
+		begin(&d, 1);
+		set_rate(&d, 60000 / interval_ms);
+		d.endings = 1u << END_FAIL;
+		d.never_waits = never_waits;
+		push_jobs(&d, 9);
+		live(&d, WORRY_MS + 4 * interval_ms + 2 * ASKED_MS);
+		live_with_warning(&d, 2 * interval_ms);
+		d.endings = 1u << END_RETURN; /* an old failure explains nothing */
+		live(&d, WORRY_MS + 2 * interval_ms);
+		assert_true(reports(d.w, CLIENT, "its workers finish no job"));
+		world_free(d.w);
+	}
+}
+
+static void a_worker_that_never_waits_is_a_worker(void **state)
+{
+	struct day d;
+	struct one job;
+
+	begin(&d, 1);
+	push_jobs(&d, 1);
+	pop(d.w, 2, &job);
+	a_while(d.w);
+	failed(d.w, 2, &job, HOUR_MS);
+	d.never_waits = true;
+	live(&d, WORRY_MS + 2 * ASKED_MS);
+	live_with_warning(&d, WORRY_MS);
+	d.takes_jobs = false;
+	live(&d, WORRY_MS + 2 * ASKED_MS);
+	assert_true(reports(d.w, CLIENT, "nobody reads it"));
+	world_free(d.w);
+}
+
+/* The workers end their jobs at the timeout as `coordctl queue run` does, or leave that to coordd.
+ */
+static void time_out(struct day *d, bool by_workers)
+{
+	static const char reason[] = "timeout on host";
+
+	for (struct worker *k = d->workers; k < d->workers + d->n_workers; k++) {
+		if (by_workers) {
+			core_pop_set_reason(
+				k->one.pop, (struct core_bytes){reason, sizeof reason - 1});
+			failed(d->w, k->node, &k->one, 0);
+			k->state = RESTS;
+			k->until_ms = 0;
+		} else {
+			k->until_ms = d->w->now + 2000;
+		}
+	}
+}
+
+/* Checks J36. */
+static void jobs_that_hang_are_a_warning_from_their_first_timeout_on(void **state)
+{
+	const uint64_t timeout_ms = 3 * WORRY_MS;
+
+	for (unsigned by_workers = 0; by_workers <= 1; by_workers++) {
+		struct day d;
+
+		begin(&d, 1);
+		d.n_workers = 2;
+		d.workers[0].node = d.workers[1].node = 2;
+		d.endings = 1u << END_RETURN;
+		d.run_min_ms = d.run_max_ms = HOUR_MS;
+		set_attr(d.w,
+			&(struct core_queue_attr){.backoff_ms = 1000, .timeout_ms = timeout_ms},
+			CORE_QUEUE_SET_BACKOFF | CORE_QUEUE_SET_TIMEOUT);
+		push_jobs(&d, 9);
+		live_with_alarm(&d, timeout_ms - 1000, false);
+		for (unsigned i = 0; i < FAILING_RUNS_EXCUSED + 2; i++) {
+			time_out(&d, by_workers);
+			live(&d, ASKED_MS);
+			live_with_warning(&d, d.workers[0].began_ms + timeout_ms - 1000 - d.w->now);
+		}
+		world_free(d.w);
+	}
+}
+
+static void a_snapshot_keeps_whether_a_job_has_succeeded_since_a_setback(void **state)
+{
+	for (unsigned way = 0; way < 4; way++) {
+		const bool puts_off = way % 2 == 0, succeeds = way / 2 == 0;
+		struct day d;
+
+		begin(&d, 1);
+		set_attr(d.w, &(struct core_queue_attr){.backoff_ms = HOUR_MS},
+			CORE_QUEUE_SET_BACKOFF);
+		push_jobs(&d, 1 + succeeds);
+		pop(d.w, 2, &d.workers[0].one);
+		a_while(d.w);
+		if (puts_off) {
+			core_pop_put_off(core_at(d.w, 2), d.workers[0].one.pop, HOUR_MS);
+			flush(d.w, 2);
+		} else {
+			failed(d.w, 2, &d.workers[0].one, 0);
+		}
+		live(&d, WORRY_MS + 2 * ASKED_MS);
+		expect_alarm(&d, !succeeds);
+		restart_from_snapshots(&d);
+		live(&d, WORRY_MS + 2 * ASKED_MS);
+		live_with_alarm(&d, WORRY_MS, !succeeds);
+		world_free(d.w);
+	}
+}
+
 /* Checks J47. */
 static void runs_that_are_always_interrupted_are_a_problem_in_the_end(void **state)
 {
@@ -298,6 +437,7 @@ static void runs_that_are_always_interrupted_are_a_problem_in_the_end(void **sta
 			live(&d, 2 * ASKED_MS);
 		}
 		assert_true(runs > 4);
+		live_with_alarm(&d, 3 * WORRY_MS, true); /* also while the next run becomes long */
 		world_free(d.w);
 	}
 }
@@ -388,6 +528,10 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(workers_that_finish_nothing_are_a_problem_in_time),
 		cmocka_unit_test(a_slow_rate_only_delays_that_problem),
+		cmocka_unit_test(failures_at_a_slow_rate_are_only_a_warning),
+		cmocka_unit_test(a_worker_that_never_waits_is_a_worker),
+		cmocka_unit_test(jobs_that_hang_are_a_warning_from_their_first_timeout_on),
+		cmocka_unit_test(a_snapshot_keeps_whether_a_job_has_succeeded_since_a_setback),
 		cmocka_unit_test(runs_that_are_always_interrupted_are_a_problem_in_the_end),
 		cmocka_unit_test(the_status_leads_to_the_reason_of_a_return),
 		cmocka_unit_test(ordinary_days_are_no_problem),
