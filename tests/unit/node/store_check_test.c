@@ -441,8 +441,8 @@ static void an_outage_of_the_store_does_not_put_off_the_next_check(void **state)
 	world_free(s.w);
 }
 
-/* Checks C27. The former master has taken the bytes, and the job reaches the log after the check.
- */
+/* The former master has taken the bytes, and the job reaches the log after the check. */
+/* Checks C27. */
 static void a_loss_that_is_committed_after_the_failover_is_found(void **state)
 {
 	start(0);
