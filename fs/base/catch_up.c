@@ -121,6 +121,7 @@ void catch_up(struct fs *fs, const struct catch_up_call *call, catch_up_fn *answ
 	DL_APPEND(fs->catch_ups, c);
 	interruption_begin(fs, call->req, &c->interruption, on_signal);
 	timeout_begin(fs, &c->timeout, c->call.req, on_overdue, c);
+	c->timeout.may_block_others = call->dir != NULL;
 }
 
 void catch_up_shutdown(struct fs *fs)

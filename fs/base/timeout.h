@@ -22,6 +22,8 @@ struct timeout {
 	struct timeout *prev, *next; /* fs->timeouts; `prev` NULL: not there */
 	uint64_t listed_ms;          /* uv_now() when it came to the end of that list */
 	bool is_cut_short;           /* by timeout_cut_short() */
+	/* Set it after timeout_begin() if the kernel may lock a directory or a value meanwhile. */
+	bool may_block_others;
 };
 
 /* Calls overdue(req, data) when the request has waited for as long as it may. So the function that
@@ -37,7 +39,8 @@ void timeout_end(struct fs *fs, struct timeout *l);
 /* Returns a request that is not spared, and has neither begun nor been returned in the last
  * `age_ms`; NULL: there is none. */
 struct timeout *timeout_next(struct fs *fs, uint64_t age_ms);
-/* Calls `overdue` now, which must end the request without the cluster. */
+/* Calls `overdue` now, which must end the request without the cluster, at the latest
+ * when this is called again. */
 void timeout_cut_short(struct timeout *l);
 /* The errno of a request that was cancelled and had no effect. Programs repeat a call after EINTR,
  * which one that was cut short must not make them do. */

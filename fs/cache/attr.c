@@ -26,7 +26,7 @@ static bool shows_known(const struct cached_op *op, const struct core_cache_info
 {
 	return op->h == NULL &&
 	       (op->inode->writers == 0 || op->inode->naming != CACHED_NAME_CONFIRMED) &&
-	       known->file == op->file && core_cache_is_cut_off(op->fs->o.core);
+	       known->file == op->file && cached_op_is_cut_off(op);
 }
 
 static enum status getattr_run(struct cached_op *op)

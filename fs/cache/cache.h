@@ -581,6 +581,12 @@ enum status cached_op_park(struct cached_op *op, struct cached_inode *c);
 void cached_ops_unpark(struct cached_inode *c);
 void cached_ops_shutdown(struct fs *fs);
 
+/* Is it time to show what the node knew last? */
+static inline bool cached_op_is_cut_off(const struct cached_op *op)
+{
+	return op->wait.timeout.is_cut_short || core_cache_is_cut_off(op->fs->o.core);
+}
+
 static inline uint32_t cached_op_tid(const struct cached_op *op)
 {
 	/* 0: of another pid namespace */

@@ -185,7 +185,7 @@ enum status cached_check_names(struct cached_op *op)
 	}
 	if (op->kind == CACHED_GETATTR) {
 		st = op->named ? check_value(op) : ST_OK;
-		return st == ST_WAITING && core_cache_is_cut_off(op->fs->o.core) ? ST_OK : st;
+		return st == ST_WAITING && cached_op_is_cut_off(op) ? ST_OK : st;
 	}
 	if (op->parent != NULL) {
 		st = cached_check_path(op, op->parent);

@@ -221,11 +221,6 @@ static void give_up(struct cached_op *op, int answer)
 	}
 }
 
-static void on_overdue(fuse_req_t req, void *data)
-{
-	give_up(data, ETIMEDOUT);
-}
-
 /* --- those that have waited long enough ----------------------------------------------------- */
 
 /* A lookup is answered with what this node knows of the name. */
@@ -266,6 +261,25 @@ static bool is_watched(const struct cached_op *op)
 	return cached_op_locks_dir(op) || is_glance(op) || op->wait.blocks;
 }
 
+/* Only once, as its time begins anew. */
+static void glance(struct cached_op *op)
+{
+	op->wait.glanced = true;
+	run_again(op);
+}
+
+/* A program would take a failed stat(2) for a name that does not exist. */
+static void on_overdue(fuse_req_t req, void *data)
+{
+	struct cached_op *op = data;
+
+	if (op->wait.timeout.is_cut_short && is_glance(op) && !op->wait.glanced) {
+		glance(op);
+	} else {
+		give_up(op, ETIMEDOUT);
+	}
+}
+
 static void check(struct cached_op *op)
 {
 	if (!op_is_asking(&op->wait.progress)) {
@@ -274,8 +288,7 @@ static void check(struct cached_op *op)
 	if (cached_op_locks_dir(op) && keeps_dir_too_long(op)) {
 		let_go_of_dir(op);
 	} else if (is_glance(op) && !op->wait.glanced && core_cache_is_cut_off(op->fs->o.core)) {
-		op->wait.glanced = true; /* only once, as its time begins anew */
-		run_again(op);
+		glance(op);
 	}
 }
 
@@ -349,6 +362,7 @@ static struct cached_op *op_copy(struct cached_op *op)
 	}
 	DL_APPEND(op->fs->cached_state->ops, copy);
 	timeout_begin(op->fs, &copy->wait.timeout, copy->req, on_overdue, copy);
+	copy->wait.timeout.may_block_others = true;
 	copy->wait.since_ms = uv_now(op->fs->loop);
 	copy->wait.blocks = cached_blocks_others(op);
 	if (copy->wait.blocks) {

@@ -89,6 +89,7 @@ void history_request(const struct history_request *want)
 	r->question.path.bytes = memcpy(r->path, path.bytes, path.len);
 	DL_APPEND(r->fs->history_state->requests, r);
 	timeout_begin(r->fs, &r->timeout, r->req, on_overdue, r); /* for all pages together */
+	r->timeout.may_block_others = true;
 	ask(r);
 }
 

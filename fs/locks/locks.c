@@ -251,12 +251,12 @@ void fs_locks_shutdown(struct fs *fs)
 	struct lock_handle *h, *h_next;
 	int face;
 
-	hurry_end(fs);
 	names_shutdown(fs);
 	on_session_lost(fs);
 	while (lost_signal_go_on(fs)) { /* no turn of the loop follows */
 	}
 	losses_end(fs);
+	hurry_end(fs);
 	HASH_ITER (hh, fs->lock_state->inodes[LOCK_FILE], l, l_next) {
 		l->nlookup = 1; /* keeps the inode until its handles are closed */
 		DL_FOREACH_SAFE (l->handles, h, h_next) {

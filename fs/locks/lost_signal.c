@@ -45,6 +45,9 @@ static bool signal_task(struct fs *fs, const struct core_task *task, bool dead_m
 		sharers_adopt(signaller_search(s, true), task->pid);
 	}
 	sent = signaller_send(s, task);
+	if (signaller_has_sent(task->pid)) {
+		hurry_process(fs, task->pid);
+	}
 	if (s->n_signals > before && s->n_signals <= LOSSES_NAMED_MAX) {
 		TRACE(&fs->o.trace, TRACE_WARN, "fs.signal", "pid=%" PRIu32 " signal=%d", task->pid,
 			fs->o.lost_signal);
@@ -162,6 +165,7 @@ bool lost_signal_go_on(struct fs *fs)
 		more = signaller_next(s, &pid);
 		if (more && pid != 0) {
 			signaller_send_to(s, pid);
+			hurry_process(fs, pid);
 		}
 	} while (more && (fs->stopping || uv_hrtime() < end));
 	signaller_end_turn();

@@ -279,6 +279,7 @@ static struct name_op *op_new(
 	memcpy(op->name, name.bytes, name.len);
 	DL_APPEND(fs->lock_state->name_ops, op);
 	timeout_begin(fs, &op->timeout, req, op_overdue, op);
+	op->timeout.may_block_others = true;
 	return op;
 }
 

@@ -133,6 +133,7 @@ static bool is_thread_of(uint32_t tid, uint32_t pid)
 uint32_t task_process(uint32_t tid)
 {
 	static _Atomic uint32_t hints[1024]; /* by thread: the last answer. The size is arbitrary */
+	static _Atomic uint32_t last;        /* for any thread, as those of a pool come together */
 	_Atomic uint32_t *hint = &hints[tid % ARRAY_SIZE(hints)];
 	uint32_t pid = *hint;
 	char text[1024];
@@ -141,11 +142,16 @@ uint32_t task_process(uint32_t tid)
 	if (is_thread_of(tid, tid)) {
 		return tid;
 	}
+	if (pid != 0 && is_thread_of(tid, pid)) {
+		return pid;
+	}
+	pid = last;
 	if (pid == 0 || !is_thread_of(tid, pid)) {
 		tgid = status_field(tid, "\nTgid:", text, sizeof(text));
 		pid = tgid != NULL ? (uint32_t)strtoul(tgid, NULL, 10) : tid;
-		*hint = pid;
+		last = pid;
 	}
+	*hint = pid;
 	return pid;
 }
 
@@ -420,13 +426,34 @@ bool proc_has_signal(const char *status, const char *field, int signo)
 	return line != NULL && (strtoull(line + strlen(field), NULL, 16) >> (signo - 1) & 1) != 0;
 }
 
+static bool shows_pending(const char *status, int signo)
+{
+	return proc_has_signal(status, "\nSigPnd:", signo) ||
+	       proc_has_signal(status, "\nShdPnd:", signo);
+}
+
 bool task_has_pending(uint32_t tid, int signo)
 {
 	char text[PROC_STATUS_BYTES];
 
-	return tid != 0 && proc_read_status(tid, text) > 0 &&
-	       (proc_has_signal(text, "\nSigPnd:", signo) ||
-		       proc_has_signal(text, "\nShdPnd:", signo));
+	return tid != 0 && proc_read_status(tid, text) > 0 && shows_pending(text, signo);
+}
+
+void task_activity_of(uint32_t tid, int signo, struct task_activity *ret_activity)
+{
+	char text[PROC_STATUS_BYTES];
+	const char *state, *sleeps;
+
+	if (proc_read_status(tid, text) <= 0) {
+		*ret_activity = (struct task_activity){.has_ended = !proc_is_unknown()};
+		return;
+	}
+	state = field_in(text, "\nState:\t");
+	sleeps = field_in(text, "\nvoluntary_ctxt_switches:");
+	*ret_activity = (struct task_activity){.state = (char)(state != NULL ? *state : 0),
+		.has_ended = state != NULL && *state == 'Z',
+		.is_pending = shows_pending(text, signo),
+		.n_sleeps = sleeps != NULL ? strtoull(sleeps, NULL, 10) : 0};
 }
 
 /* When a signal will end a process by default, the kernel sends SIGKILL to each of its threads. */

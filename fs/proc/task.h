@@ -88,6 +88,16 @@ bool task_has_children(uint32_t tid);
 
 /* Has the thread or its process been sent the signal, and not handled it yet? */
 bool task_has_pending(uint32_t tid, int signo);
+
+struct task_activity {
+	char state; /* as in ps(1). 'D': no handled signal wakes it. 0: unknown */
+	bool has_ended;
+	bool is_pending;   /* as task_has_pending() */
+	uint64_t n_sleeps; /* how often it has gone to sleep */
+};
+
+void task_activity_of(uint32_t tid, int signo, struct task_activity *ret_activity);
+
 /* Has the thread been sent a signal that certainly ends it? */
 bool task_is_killed(uint32_t tid);
 /* Does the process of a thread have the file `ino` open with this access mode of open(2)? Looks at

@@ -254,6 +254,7 @@ static struct queue_change *change_new(struct fs *fs, fuse_req_t req, enum chang
 	DL_APPEND(fs->queue_state->changes, c);
 	fuse_req_interrupt_func(req, change_interrupted, c);
 	timeout_begin(fs, &c->timeout, req, change_overdue, c);
+	c->timeout.may_block_others = kind != CHANGE_ATTR && kind != CHANGE_LIMIT;
 	return c;
 }
 

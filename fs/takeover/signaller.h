@@ -27,10 +27,6 @@ bool signaller_send(struct signaller *s, const struct core_task *task);
 /* Counts the process as signalled: the guard has done that. */
 void signaller_skip(struct signaller *s, const struct core_task *task);
 bool signaller_has_sent(uint32_t pid);
-/* The number of the present loss. */
-uint32_t signaller_loss(void);
-/* Was the process signalled for the loss with that number, or for a later one? */
-bool signaller_has_sent_since(uint32_t pid, uint32_t first_loss);
 /* Searches one more process. False: none is left. *ret_pid, unless 0, needs signaller_send_to(). */
 bool signaller_next(struct signaller *s, uint32_t *ret_pid);
 void signaller_send_to(struct signaller *s, uint32_t pid);

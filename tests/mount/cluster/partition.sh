@@ -140,7 +140,7 @@ a_cut_off_leader_knows_before_the_majority_grants() {
 	expect_in_time $((TTL_MS + 1000)) 1 is_cut leader
 }
 
-# cut_busy_holders [ROW]: starts busy_holders.py on a follower, and cuts that off. Sets `node` and `holders`.
+# cut_busy_holders [ROW...]: starts busy_holders.py on a follower, and cuts that off. Sets `node` and `holders`.
 cut_busy_holders() {
 	node=$(($(leader 1) % 3 + 1))
 	: >"$work/busy"
@@ -166,10 +166,10 @@ all_handle_their_signal() {
 	drop new
 }
 
-holders_are_busy() {
+holders_are_busy() { # [ROW...]
 	local node holders row at_ms
 
-	cut_busy_holders
+	cut_busy_holders "$@"
 	all_handle_their_signal
 	read -r row at_ms < <(sort -n -k 2 "$work/handled" | tail -n 1)
 	note "the last of ${#holders[@]} holders, $row, has ended at $at_ms ms, and the next one began at $(held_ms new) ms"
@@ -179,6 +179,14 @@ holders_are_busy() {
 # Checks L30.
 no_call_keeps_a_holder_from_handling_its_signal() {
 	expect_in_time 0 1 holders_are_busy
+}
+
+# coordd helps these holders only after a fixed time, which needs the half second that the default --ttl leaves them.
+# Checks L30.
+nor_does_a_pause_after_the_call_or_a_wait_behind_others() {
+	expect_in_time $((TTL_MS < 5000 ? 500 - TTL_MS / 10 : 0)) 1 holders_are_busy \
+		{push,buffered_push,fsync_of_a_job,read_of_a_value,fsync_of_a_value,value_of_a_lock}_and_a_pause \
+		behind_{many_threads,a_lookup_of_a_value,a_lookup_of_a_queue,a_writer} start_of_a_program
 }
 
 has_sigterm_pending() { grep -q '^ShdPnd:.*4000$' "/proc/$1/status"; } # PID
@@ -281,6 +289,7 @@ run_cases \
 	a_cut_off_follower_knows_before_the_majority_grants \
 	a_cut_off_leader_knows_before_the_majority_grants \
 	no_call_keeps_a_holder_from_handling_its_signal \
+	nor_does_a_pause_after_the_call_or_a_wait_behind_others \
 	nor_if_the_guard_has_sent_the_signal \
 	the_warning_about_a_cut_has_its_reason \
 	a_cut_off_node_knows_first_also_of_locks_that_were_delegated_to_it \

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""busy_holders.py MOUNT DIR [ROW] - holders whose main threads are in calls on the mount when their lock is lost.
+"""busy_holders.py MOUNT DIR [ROW...] - holders whose main threads are in calls on the mount when their lock is lost.
 
 Each row of CALLS is a process that shares the lock `busy`, and repeats its call from SIGUSR1 on. When it handles
 SIGTERM, it adds its name and CLOCK_BOOTTIME in ms to DIR/handled, and ends. Each row of PATIENT makes one call, which
 must outlast the outage. Prints "ready" when the node can be cut off, and "handled" when all holders have ended.
-With ROW, runs only that holder, which then inherits the lock.
+With ROWs, runs only those holders: rows of CALLS, which then inherit the lock, or rows of DELAYED.
 """
 
 import ctypes
@@ -13,6 +13,7 @@ import fcntl
 import os
 import select
 import signal
+import subprocess
 import sys
 import threading
 import time
@@ -147,6 +148,67 @@ CALLS = {
 }
 
 
+def with_a_long_pause(prepare):
+    """Python runs no handler between an error other than EINTR and its next call."""
+    call = prepare()
+
+    def pause():
+        try:
+            call()
+        except OSError:
+            time.sleep(60)
+
+    return pause
+
+
+def behind_many_threads(call):
+    def all_of_them():
+        for _ in range(100):
+            threading.Thread(target=attempt, args=[call], daemon=True).start()
+        repeat(call)
+
+    return all_of_them
+
+
+def behind_a_process(other, call):
+    """The other process has no lock, and begins first."""
+    begun, has_begun = os.pipe()
+    if os.fork() == 0:
+        ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
+        os.close(shared)
+        select.select([go], [], [])
+        os.write(has_begun, b"1")
+        repeat(other)
+    return lambda: (select.select([begun], [], []), time.sleep(0.05), call())
+
+
+def behind_a_lookup(path):
+    return behind_a_process(
+        lambda: os.stat(f"{path}/none{time.monotonic_ns()}"), lambda: os.stat(f"{path}/new{time.monotonic_ns()}")
+    )
+
+
+def behind_a_writer(path):
+    other = partial(write_and_sync, os.open(path, WRITE))
+    return behind_a_process(other, partial(os.write, os.open(path, WRITE), b"3"))
+
+
+def program():
+    path = value()
+    os.chmod(path, 0o700)
+    return path
+
+
+PAUSING = ["push", "buffered_push", "fsync_of_a_job", "read_of_a_value", "fsync_of_a_value", "value_of_a_lock"]
+DELAYED = {f"{name}_and_a_pause": partial(with_a_long_pause, CALLS[name]) for name in PAUSING} | {
+    "behind_many_threads": lambda: behind_many_threads(CALLS["push"]()),
+    "behind_a_lookup_of_a_value": lambda: behind_a_lookup(directory()),
+    "behind_a_lookup_of_a_queue": lambda: behind_a_lookup("queues"),
+    "behind_a_writer": lambda: behind_a_writer(value()),
+    "start_of_a_program": lambda: partial(subprocess.run, [program()]),
+}
+
+
 def with_a_signal_of_its_own(call):
     signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
     os.kill(os.getpid(), signal.SIGTERM)
@@ -218,25 +280,28 @@ def start(name, prepare, run):
 
 
 def share_the_lock():
-    fcntl.flock(os.open("locks/busy", WRITE), fcntl.LOCK_SH)
+    global shared
+    shared = os.open("locks/busy", WRITE)
+    fcntl.flock(shared, fcntl.LOCK_SH)
 
 
 def prepare_holder(name):
-    if not ONLY:
+    if not INHERIT:
         share_the_lock()
-    return CALLS[name]()
+    return (CALLS | DELAYED)[name]()
 
 
 def succeed(pids):
     return not any([os.waitpid(pid, 0)[1] for pid in pids])
 
 
+INHERIT = any(name in CALLS for name in ONLY)
 handled = os.open(f"{DIR}/handled", WRITE | os.O_TRUNC)
 go, goes = os.pipe()
 signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])
 signal.signal(signal.SIGTERM, lambda *_: None)
 patient = [start(name, prepare, outlast) for name, prepare in PATIENT.items() if not ONLY]
-if ONLY:
+if INHERIT:
     share_the_lock()
 holders = [start(name, partial(prepare_holder, name), repeat) for name in ONLY or CALLS]
 print("ready", *holders, flush=True)
