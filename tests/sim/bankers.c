@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "core/base/base.h"
 #include "core/state/values/stage.h"
 #include "tests/sim/values.h"
 
@@ -286,11 +287,28 @@ static void end_transfer(struct banker *b, size_t len)
 	run(b);
 }
 
+static const struct state *state_seen_by(struct banker *b)
+{
+	return node_of_core(core_of(b))->state;
+}
+
+static void check_index_before_staging(struct banker *b)
+{
+	const uint64_t index = core_commit_index_before_staging(core_of(b));
+
+	for (const struct value *v = state_values(state_seen_by(b)); v != NULL; v = v->next) {
+		if (v->dir != NULL && value_is_staged(v) && v->place <= index) {
+			sim_fail(b->sim, "commits", "a value was staged by index %" PRIu64, index);
+		}
+	}
+}
+
 /* core_commit_fn */
 static void staged(void *arg, const struct core_commit_result *result)
 {
 	struct banker *b = arg;
 
+	check_index_before_staging(b);
 	if (result->status != ST_OK || rng_permille(&b->sim->bankers->rng, 100)) {
 		go_on(b);
 	} else {
@@ -320,6 +338,12 @@ static void begin_transfer(struct banker *b)
 /* The conditions are on all accounts, so some lines are only read. */
 static void begin_commit(struct banker *b)
 {
+	const uint64_t blocker = core_commit_blocker(core_of(b)).node;
+
+	if (blocker != 0 &&
+		state_member_applies(state_seen_by(b), blocker) >= WIRE_FORMAT_COMMITS) {
+		sim_fail(b->sim, "commits", "node %" PRIu64 " is blamed, but can commit", blocker);
+	}
 	if (!core_commit_is_possible(core_of(b))) {
 		go_on(b);
 		return;
