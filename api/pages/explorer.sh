@@ -6,8 +6,8 @@
 # of a cluster's operators.
 set -eu
 
-VERSION=5.36.0
-SUM=2edebf29bd205e62dd89a6cb86fb28e157493fd57ba89581d33874833797515dfe08c393ccc9afa494525cdec40237f08b1c26a22f5ecc36cb1e27b10bb940f4
+VERSION=5.36.1
+SUM=028cc336df98832f3a5fd06c4b40e8e900a3fd10ffb2c50df940e8c7979bef770aca46fff26e86a995640c22ac7a809ee4382b5b353386996c9a6f80a77137b8
 
 js=$1 css=$2 license=$3
 : >"$js"
