@@ -30,6 +30,9 @@ jobs:
         with:
           fetch-depth: 0
           persist-credentials: false
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
 
       # The tests mount FUSE, and make namespaces and cgroups. Before Linux 6.15 the kernel reports exit statuses only to the
       # host's pid and network namespaces, which the `container` key of a job cannot share. /var/tmp has the nodes' data, and
@@ -39,7 +42,9 @@ jobs:
           SUITE: ${{ inputs.suite || github.event_name == 'schedule' && 'release' || 'all' }}
         run: |
           docker run --rm --privileged --pid=host --network=host --cgroupns=host --shm-size=2g \
+            --volume "$(dirname "$(command -v node)")/..:/opt/node:ro" \
             --volume /var/tmp --volume "$PWD:/src" --workdir /src debian:12 sh -ec '
+              PATH=/opt/node/bin:$PATH
               apt-get update -qq
               apt-get install -qq -y --no-install-recommends ca-certificates git
               git config --global --add safe.directory /src

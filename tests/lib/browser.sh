@@ -8,7 +8,7 @@ CHROMIUM=$(command -v chromium || true)
 export CHROMIUM
 
 [ -n "$CHROMIUM" ] || skip_all "no chromium"
-command -v npm >/dev/null || skip_all "no npm"
+need_npm
 if ! cmp -s "$SOURCE/tests/mount/api/dashboard/package.json" "$packages/package.json"; then
 	rm -rf "$packages"
 	mkdir -p "$packages.new"

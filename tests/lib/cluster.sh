@@ -247,6 +247,11 @@ runs_without_mounts() (
 	grep -q -w "$NAME" <<<"$WITHOUT_MOUNTS"
 )
 
+need_npm() {
+	command -v npm >/dev/null || skip_all "no npm"
+	node -e 'process.exit(parseInt(process.versions.node) >= 26 ? 0 : 1)' || skip_all "no Node.js 26"
+}
+
 need_fuse() {
 	has_mounts || runs_without_mounts || skip_all "needs mounts"
 	[ -x "$COORDFS_COORDD" ] || {

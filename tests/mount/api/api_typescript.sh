@@ -7,11 +7,11 @@
 # shellcheck source=tests/lib/api.sh
 . "$(dirname "$0")/../../lib/api.sh"
 
-AS_OF=2026-01-01 # ignore newer packages, so that their releases cannot break this test
+AS_OF=2027-01-08 # ignore newer packages, so that their releases cannot break this test
 sources=$SOURCE/tests/mount/api/typescript
 packages=$BUILD/typescript-test
 
-command -v npm >/dev/null || skip_all "no npm"
+need_npm
 if ! cmp -s "$sources/package.json" "$packages/package.json"; then
 	rm -rf "$packages"
 	mkdir -p "$packages.new"

@@ -20,8 +20,10 @@ fi
 # shellcheck source=etc/cluster/deps.sh
 . "$SOURCE/etc/cluster/deps.sh"
 
+need_npm
+
 ROUNDS=20
-AS_OF=2026-01-01 # ignore newer packages, so that their releases cannot break this test
+AS_OF=2027-01-08 # ignore newer packages, so that their releases cannot break this test
 packages=$BUILD/proper-lockfile
 read -r -a suites <<<"${COORDFS_SUITES:-lock misc unlock check release sync}"
 
