@@ -527,7 +527,8 @@ const struct log_row log_rows[] = {
 		.see = "reference/recovery.md#a-server-has-other-data"},
 	{"store.busy", "warning",
 		"Redis has answered a request with an error, such as LOADING, READONLY or "
-		"CLUSTERDOWN. coordd repeats the request",
+		"CLUSTERDOWN, or a server that may be a former master lacks bytes. coordd repeats "
+		"the request",
 		"do nothing during a start or a failover of Redis. Otherwise remove the cause that "
 		"text= names",
 		.see = "reference/redis.md#failures"},

@@ -113,6 +113,8 @@ void redis_replica_links_close(struct redis *r);
 /* The link to the address of the replica, if it is up; otherwise NULL. */
 const struct redis_link *redis_replica_link(
 	const struct redis *r, const struct redis_replica *replica);
+/* Does a replica of `master` answer as its successor? */
+bool redis_replica_is_promoted(const struct redis *r, const struct redis_link *master);
 
 /* --- redis/map.c ---------------------------------------------------------------------------- */
 
@@ -125,6 +127,9 @@ struct redis_link *redis_map_find(struct redis *r, uint16_t slot);
 struct redis_link *redis_map_redirected(
 	struct redis *r, const struct redis_link *from, const struct redis_redirection *to);
 void redis_map_doubt(struct redis *r);
+/* Has the server said after `since_ms` that its cluster is up? true if there is no cluster. If it
+ * has not answered since then, it is asked at once, and its answer calls redis_start_waiting(). */
+bool redis_map_confirm(struct redis *r, struct redis_link *l, uint64_t since_ms);
 /* The next master after `after` (NULL: the first) that can take requests, in the order of
  * addresses; NULL: there is no other. */
 struct redis_link *redis_map_next(const struct redis *r, const struct redis_link *after);
@@ -154,8 +159,8 @@ void redis_sentinels_close(struct redis *r);
 void redis_sentinels_tick(struct redis *r);
 /* NULL: there are not so many. */
 const struct redis_link *redis_sentinel_link(const struct redis *r, size_t number);
-/* Have the Sentinels named the master after `since_ms`? true if there are none. Those that have
- * not are asked at once, and their answers call redis_start_waiting(). */
+/* Have enough Sentinels named the master after `since_ms`? true if there are none. Those that have
+ * not answered since then are asked at once, and their answers call redis_start_waiting(). */
 bool redis_sentinels_confirm(struct redis *r, uint64_t since_ms);
 void redis_start_waiting(struct redis *r);
 

@@ -90,6 +90,13 @@ struct redis_link {
 	bool is_here;        /* the last connection has led to this machine */
 	char trouble[REDIS_TROUBLE_BYTES]; /* why it is not up; "": the first attempt goes on */
 	char run_id[REDIS_RUN_ID_BYTES];
+	/* Only in a Redis Cluster, by CLUSTER INFO (map.c): */
+	struct {
+		bool asking;
+		uint64_t asked_ms;   /* uv_now(): when the last question was sent */
+		uint64_t current_ms; /* the same of the last one that was answered */
+		bool down;           /* it is cut off from most masters, or a slot has no master */
+	} cluster;
 	/* Only with REDIS_WANTS_ROLE: */
 	bool evicts;                     /* by its maxmemory-policy */
 	bool no_priority;                /* Sentinels do not promote it */

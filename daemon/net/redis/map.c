@@ -4,6 +4,9 @@
  * A single server has all keys. In a Redis Cluster each master has ranges of slots, and any server
  * can list them (CLUSTER SLOTS). The list is requested again when a server is lost or says that
  * another one has a slot, and regularly while a request finds no server for its slot.
+ *
+ * A server that is cut off from most masters keeps an outdated list, and may go on serving reads.
+ * It reports its cluster as down (CLUSTER INFO) before a replica can be elected in its place.
  */
 #include <utlist.h>
 
@@ -88,6 +91,55 @@ void redis_map_close(struct redis *r)
 		DL_DELETE(r->map.links, l);
 		redis_link_close(l);
 	}
+}
+
+/* --- the state of a cluster ----------------------------------------------------------------- */
+
+static void on_state(void *arg, const redisReply *reply)
+{
+	struct redis_link *l = arg;
+
+	l->cluster.asking = false;
+	if (reply != NULL) {
+		l->cluster.current_ms = l->cluster.asked_ms;
+		l->cluster.down = strncmp(redis_info_field(reply, "cluster_state"), "fail", 4) == 0;
+		redis_start_waiting(l->events->ctx);
+	}
+}
+
+static void ask_state(struct redis_link *l)
+{
+	if (!l->cluster.asking) {
+		l->cluster.asking = true;
+		l->cluster.asked_ms = uv_now(l->loop);
+		redis_link_askf(l, on_state, l, "CLUSTER INFO");
+	}
+}
+
+bool redis_map_confirm(struct redis *r, struct redis_link *l, uint64_t since_ms)
+{
+	if (!r->map.cluster) {
+		return true;
+	}
+	if (l->cluster.current_ms <= since_ms) {
+		ask_state(l);
+		return false;
+	}
+	if (l->cluster.down) {
+		redis_map_doubt(r); /* each question for the map also renews a server's state */
+	}
+	return !l->cluster.down;
+}
+
+/* Is the cluster down for this server, and not for all? */
+static bool is_cut_off(const struct redis *r, const struct redis_link *l)
+{
+	const struct redis_link *other = r->map.links;
+
+	while (other != NULL && (other->step != LINK_UP || other->cluster.down)) {
+		other = other->next;
+	}
+	return l->cluster.down && other != NULL;
 }
 
 /* --- the slot map --------------------------------------------------------------------------- */
@@ -190,10 +242,11 @@ static void on_slots(void *arg, const redisReply *reply)
 	if (reply == NULL) {
 		return;
 	}
-	if (reply->type == REDIS_REPLY_ARRAY) {
-		take_map(r, q.link, reply);
-	} else if (reply->type == REDIS_REPLY_ERROR && !redis_is_refusal(reply)) {
+	if (is_cut_off(r, q.link) ||
+		(reply->type == REDIS_REPLY_ERROR && !redis_is_refusal(reply))) {
 		r->map.stale = true;
+	} else if (reply->type == REDIS_REPLY_ARRAY) {
+		take_map(r, q.link, reply);
 	} else {
 		take_single(r, q.link);
 	}
@@ -208,6 +261,9 @@ static void ask(struct redis *r, struct redis_link *l)
 	q->number = ++r->map.question;
 	r->map.asking = true;
 	r->map.asked_ms = uv_now(r->loop);
+	if (r->map.cluster) {
+		ask_state(l);
+	}
 	redis_link_askf(l, on_slots, q, "CLUSTER SLOTS");
 }
 

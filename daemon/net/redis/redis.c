@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <utlist.h>
 
+#include "common/format.h"
 #include "daemon/net/redis/internal.h"
 
 #define TICK_MS 50
@@ -133,6 +134,7 @@ static void put_ends(struct redis_op *op, enum status st)
 /* --- sending -------------------------------------------------------------------------------- */
 
 static void on_reply(void *arg, const redisReply *reply);
+static void tell_busy(struct redis *r, struct redis_link *l, const char *text);
 
 static void send_to(struct redis_op *op, struct redis_link *l)
 {
@@ -153,13 +155,41 @@ static bool takes_turn(struct redis_link *l, const struct redis_op *op)
 	return true;
 }
 
+/* Why the server may have been replaced before `since_ms`. NULL: it was still the master then. */
+static const char *doubt_about(struct redis *r, struct redis_link *l, uint64_t since_ms)
+{
+	if (!redis_sentinels_confirm(r, since_ms)) {
+		return "too few Sentinels name it";
+	}
+	if (!redis_map_confirm(r, l, since_ms)) {
+		return "it says that its cluster is down";
+	}
+	return redis_replica_is_promoted(r, l) ? "one of its replicas was promoted" : NULL;
+}
+
+/* Must a get that has missed wait for its server to be confirmed? After REDIS_DOWN_MS it begins
+ * anew: the present server may have the part, and that needs no confirmation. */
+static bool awaits_confirmation(struct redis_op *op, struct redis_link *l)
+{
+	const char *doubt = op->missed_ms != 0 ? doubt_about(op->redis, l, op->missed_ms) : NULL;
+
+	if (doubt == NULL) {
+		return false;
+	}
+	if (uv_now(l->loop) < op->missed_ms + REDIS_DOWN_MS) {
+		return true;
+	}
+	tell_busy(op->redis, l,
+		FORMAT(128, "bytes were not found, and it may be a former master: %s", doubt));
+	op->missed_ms = 0;
+	return false;
+}
+
 static void start(struct redis_op *op)
 {
 	struct redis_link *l = redis_map_find(op->redis, op->slot);
 
-	if (l == NULL ||
-		(op->missed_ms != 0 && !redis_sentinels_confirm(op->redis, op->missed_ms)) ||
-		!takes_turn(l, op)) {
+	if (l == NULL || awaits_confirmation(op, l) || !takes_turn(l, op)) {
 		return;
 	}
 	if (op->missed_ms != 0) {
@@ -201,7 +231,6 @@ void redis_start_waiting(struct redis *r)
 /* --- copies --------------------------------------------------------------------------------- */
 
 static void copy(struct redis_link *l, struct redis *r);
-static void tell_busy(struct redis *r, struct redis_link *l, const char *text);
 
 struct copies_question {
 	struct redis *redis;

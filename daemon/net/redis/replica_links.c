@@ -42,6 +42,20 @@ const struct redis_link *redis_replica_link(
 	return l != NULL && l->step == LINK_UP ? l : NULL;
 }
 
+bool redis_replica_is_promoted(const struct redis *r, const struct redis_link *master)
+{
+	const struct redis_replica *replica;
+
+	LL_FOREACH (master->replicas.all, replica) {
+		const struct redis_link *l = redis_replica_link(r, replica);
+
+		if (l != NULL && redis_stream_is(&l->former_stream, &master->stream)) {
+			return true;
+		}
+	}
+	return false;
+}
+
 /* Take the link to `addr` from `unused`, or open one. NULL: the address is not valid. */
 static struct redis_link *link_to(struct redis *r, struct redis_link **unused, const char *addr)
 {

@@ -4,6 +4,9 @@
  * Each Sentinel is asked regularly. The master is the address that most of the connected ones name:
  * a Sentinel that is cut off from the others goes on naming a former master. After a tie, and while
  * no Sentinel answers, the connection stays where it is.
+ *
+ * The node may be cut off together with a former master and its Sentinel. A failover needs more
+ * than half of all Sentinels, so the master is confirmed only if at least half of them name it.
  */
 #include <utlist.h>
 
@@ -118,15 +121,20 @@ void redis_sentinels_tick(struct redis *r)
 bool redis_sentinels_confirm(struct redis *r, uint64_t since_ms)
 {
 	struct redis_sentinel *s;
-	bool any = r->sentinels == NULL;
+	size_t listed = 0, answering = 0, votes;
 	bool all = true;
 
+	if (r->sentinels == NULL) {
+		return true;
+	}
 	LL_FOREACH (r->sentinels, s) {
 		if (counts(s) && s->current_ms <= since_ms) {
 			all = false;
 			ask(s);
 		}
-		any = any || counts(s);
+		listed++;
+		answering += counts(s);
 	}
-	return any && all;
+	votes = votes_for(r, r->map.links->addr);
+	return all && 2 * votes >= listed && 2 * votes > answering;
 }

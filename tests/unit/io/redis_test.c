@@ -29,6 +29,8 @@
 #define WITH_A_REPLICA MASTER_OF(1) REPLICA_AT(7)
 #define A_SENTINEL "*2\r\n$8\r\nsentinel\r\n*0\r\n"
 #define A_REPLICA "*5\r\n$5\r\nslave\r\n$1\r\na\r\n:7001\r\n$9\r\nconnected\r\n:7\r\n"
+#define CLUSTER_OK "$18\r\ncluster_state:ok\r\n\r\n"
+#define CLUSTER_DOWN "$20\r\ncluster_state:fail\r\n\r\n"
 
 /* A server's answer to a command, unless a test sets another one. */
 struct answer {
@@ -44,6 +46,7 @@ static const struct answer usual[] = {
 	{"AUTH", "+OK\r\n", 0},
 	{"ROLE", ALONE, 0},
 	{"CLUSTER", "-ERR This instance has cluster support disabled\r\n", 0},
+	{"CLUSTER INFO", CLUSTER_OK, 0},
 	{"HSET", ":1\r\n", 0},
 	{"HGET", "$-1\r\n", 0},
 	{"HSTRLEN", ":4\r\n", 0},
@@ -60,6 +63,7 @@ struct server {
 	char user[32]; /* the last user that has logged in */
 	char addr[32];
 	char named[96]; /* how a Sentinel names this server */
+	char map[128];  /* of a Redis Cluster in which this server has all slots */
 	struct answer answers[ARRAY_SIZE(usual)];
 };
 
@@ -79,7 +83,6 @@ struct fixture {
 	char url[128];
 	char dir[32];
 	enum status refusal; /* of the last put that has failed */
-	char map[128];       /* of a Redis Cluster */
 	bool closed;
 	/* How often the store has confirmed each thing, by number. */
 	size_t n_put[PUTS_MAX];
@@ -127,9 +130,17 @@ static void written(uv_write_t *write, int status)
 	free(write);
 }
 
+static const char *word_of(const redisReply *command)
+{
+	if (command->elements == 2 && strcmp(command->element[1]->str, "INFO") == 0) {
+		return "CLUSTER INFO";
+	}
+	return command->element[0]->str;
+}
+
 static void reply(struct client *c, const redisReply *command)
 {
-	struct answer *a = answer_to(c->server, command->element[0]->str);
+	struct answer *a = answer_to(c->server, word_of(command));
 	const char *text = a->text != NULL ? a->text : "";
 	uv_buf_t buf = uv_buf_init((char *)(uintptr_t)text, (unsigned)strlen(text));
 	uv_write_t *write = xcalloc(1, sizeof *write);
@@ -584,12 +595,12 @@ static void a_new_stream_of_the_master_is_a_change(void **state)
 /* --- clusters ------------------------------------------------------------------------------- */
 
 /* Return a map of the cluster in which `s` has all slots. */
-static const char *all_slots(struct fixture *f, const struct server *s)
+static const char *all_slots(struct server *s)
 {
-	(void)snprintf(f->map, sizeof f->map,
+	(void)snprintf(s->map, sizeof s->map,
 		"*1\r\n*3\r\n:0\r\n:16383\r\n*2\r\n$9\r\n127.0.0.1\r\n:%s\r\n",
 		strchr(s->addr, ':') + 1);
-	return f->map;
+	return s->map;
 }
 
 static void who_cannot_tell_yet_is_asked_again_for_the_map(void **state)
@@ -604,7 +615,7 @@ static void who_cannot_tell_yet_is_asked_again_for_the_map(void **state)
 	put(f, 1);
 	AWAIT(f, asked(&f->servers[0], "CLUSTER") + asked(&f->servers[1], "CLUSTER") > 0);
 	for (size_t i = 0; i < SERVERS; i++) {
-		says(&f->servers[i], "CLUSTER", all_slots(f, &f->servers[1]));
+		says(&f->servers[i], "CLUSTER", all_slots(&f->servers[1]));
 	}
 	AWAIT(f, f->n_put[1] == 1);
 	assert_int_equal(asked(&f->servers[1], "HSET"), 1);
@@ -622,7 +633,7 @@ static void who_does_not_answer_does_not_keep_the_map_from_us(void **state)
 	put(f, 1);
 	AWAIT(f, asked(&f->servers[0], "CLUSTER") + asked(&f->servers[1], "CLUSTER") > 0);
 	other = &f->servers[asked(&f->servers[0], "CLUSTER")];
-	says(other, "CLUSTER", all_slots(f, other));
+	says(other, "CLUSTER", all_slots(other));
 	AWAIT(f, f->n_put[1] == 1);
 	assert_int_equal(traces(f, "store.lost"), 0);
 }
@@ -635,7 +646,7 @@ static void who_sends_us_round_in_circles_is_not_hurried(void **state)
 	char moved[64];
 
 	(void)snprintf(moved, sizeof moved, "-MOVED 1 %s\r\n", s->addr);
-	says(s, "CLUSTER", all_slots(f, s));
+	says(s, "CLUSTER", all_slots(s));
 	says(s, "HSET", moved);
 	use(f, 1);
 	put(f, 1);
@@ -655,13 +666,13 @@ static void a_server_that_has_left_the_map_is_forgotten(void **state)
 	struct server *seed = &f->servers[0], *former = &f->servers[1];
 	const char *moved = FORMAT(64, "-MOVED 1 %s\r\n", seed->addr);
 
-	says(seed, "CLUSTER", all_slots(f, former));
+	says(seed, "CLUSTER", all_slots(former));
 	use(f, 1);
 	put(f, 1);
 	AWAIT(f, f->n_put[1] == 1);
 	assert_int_equal(seed->n_clients, 1);
 	assert_int_equal(former->n_clients, 1);
-	says(seed, "CLUSTER", all_slots(f, seed));
+	says(seed, "CLUSTER", all_slots(seed));
 	says(former, "HSET", moved);
 	put(f, 2);
 	AWAIT(f, f->n_put[2] == 1 && former->n_clients == 0);
@@ -672,11 +683,11 @@ static void an_idle_node_finds_a_new_master(void **state)
 	struct fixture *f = *state;
 	struct server *seed = &f->servers[0], *added = &f->servers[1];
 
-	says(seed, "CLUSTER", all_slots(f, seed));
+	says(seed, "CLUSTER", all_slots(seed));
 	use(f, 1);
 	put(f, 1);
 	AWAIT(f, f->n_put[1] == 1);
-	says(seed, "CLUSTER", all_slots(f, added));
+	says(seed, "CLUSTER", all_slots(added));
 	AWAIT(f, added->n_clients == 1);
 }
 
@@ -689,9 +700,60 @@ static void a_plain_server_does_not_end_the_use_of_a_cluster(void **state)
 	use(f, 2);
 	put(f, 1);
 	AWAIT(f, asked(plain, "CLUSTER") >= 2);
-	says(member, "CLUSTER", all_slots(f, member));
+	says(member, "CLUSTER", all_slots(member));
 	AWAIT(f, f->n_put[1] == 1);
 	assert_int_equal(asked(plain, "HSET"), 0);
+}
+
+/* With cluster-allow-reads-when-down, the former master still answers reads. */
+static void a_master_that_is_cut_off_from_its_cluster_is_not_believed(void **state)
+{
+	struct fixture *f = *state;
+	struct server *old = &f->servers[0], *new = &f->servers[1];
+	size_t before;
+
+	says(old, "CLUSTER", all_slots(old));
+	says(new, "CLUSTER", all_slots(old));
+	use(f, 2);
+	get(f, 1);
+	AWAIT(f, f->n_missing == 1);
+	says(old, "CLUSTER INFO", CLUSTER_DOWN);
+	says(new, "CLUSTER", all_slots(new));
+	says(new, "HGET", "$1\r\nx\r\n");
+	get(f, 2);
+	AWAIT(f, f->n_found + f->n_missing == 2);
+	assert_int_equal(f->n_found, 1);
+
+	/* Each refusal makes the node ask the next server for the map. */
+	says(new, "HSET", "-TRYAGAIN\r\n");
+	put(f, 1);
+	before = asked(old, "CLUSTER");
+	AWAIT(f, asked(old, "CLUSTER") >= before + 2 || asked(old, "HSET") > 0);
+	assert_int_equal(asked(old, "HSET"), 0);
+}
+
+/* As while another master is dead, and has no replica. */
+static void a_cluster_that_is_down_serves_reads_and_loses_nothing(void **state)
+{
+	struct fixture *f = *state;
+	struct server *old = &f->servers[0], *new = &f->servers[1];
+
+	says(old, "CLUSTER", all_slots(old));
+	says(old, "CLUSTER INFO", CLUSTER_DOWN);
+	says(new, "CLUSTER INFO", CLUSTER_DOWN);
+	use(f, 1);
+	get(f, 1);
+	await_answers(f, "CLUSTER", 3);
+	assert_int_equal(f->n_missing, 0);
+	says(old, "CLUSTER", all_slots(new));
+	says(new, "CLUSTER", all_slots(new));
+	says(new, "HGET", "$1\r\nx\r\n");
+	AWAIT(f, f->n_found == 1);
+
+	says(new, "HGET", "$-1\r\n");
+	says(new, "CLUSTER INFO", "-NOPERM this user has no permissions to run the command\r\n");
+	get(f, 2);
+	AWAIT(f, f->n_missing == 1);
 }
 
 /* --- failover of a single server ------------------------------------------------------------ */
@@ -737,6 +799,30 @@ static void a_miss_at_a_master_without_its_replica_is_checked_on_a_new_connectio
 	AWAIT(f, f->n_missing == 3);
 }
 
+/* The name in the URL may lead other nodes to the promoted replica already. */
+static void a_miss_does_not_count_at_a_master_whose_replica_was_promoted(void **state)
+{
+	struct fixture *f = *state;
+	struct server *old = &f->servers[0], *new = &f->servers[1];
+	const char *port = strchr(new->addr, ':') + 1;
+	const char *role =
+		FORMAT(128, MASTER_OF(1) "*3\r\n$9\r\n127.0.0.1\r\n$%zu\r\n%s\r\n$1\r\n7\r\n",
+			strlen(port), port);
+
+	says(old, "ROLE", role);
+	says(old, "INFO", "$28\r\nrole:master\r\nmaster_replid:a\r\n");
+	says(new, "INFO", "$29\r\nrole:master\r\nmaster_replid2:a\r\n");
+	use(f, 1);
+	AWAIT(f, asked(new, "ROLE") >= 2);
+	says(old, "ROLE", ALONE);
+	get(f, 1);
+	AWAIT(f, f->n_missing > 0 || traces(f, "may be a former master") > 0);
+	assert_int_equal(f->n_missing, 0);
+	says(new, "INFO", "$10\r\nrole:slave\r\n");
+	says(new, "ROLE", A_REPLICA);
+	AWAIT(f, f->n_missing == 1);
+}
+
 static void names(struct server *sentinel, struct server *master)
 {
 	const char *port = strchr(master->addr, ':') + 1;
@@ -774,6 +860,38 @@ static void the_master_is_the_one_that_most_sentinels_name(void **state)
 	get(f, 2);
 	AWAIT(f, f->n_found + f->n_missing == 1);
 	assert_int_equal(f->n_found, 1);
+}
+
+/* The node was cut off together with the master and one Sentinel, and reaches only these yet. */
+static void a_miss_does_not_count_by_the_word_of_a_minority_of_sentinels(void **state)
+{
+	struct fixture *f = *state;
+	struct server *old = &f->servers[0], *new = &f->servers[1], *sentinels = &f->servers[2];
+	size_t before;
+
+	for (size_t i = 0; i < 3; i++) {
+		says(&sentinels[i], "ROLE", i == 0 ? A_SENTINEL : "-ERR not reached\r\n");
+		names(&sentinels[i], i == 0 ? old : new);
+	}
+	says(new, "HGET", "$1\r\nx\r\n");
+	(void)snprintf(f->url, sizeof f->url, "redis+sentinel://%s,%s,%s/main", sentinels[0].addr,
+		sentinels[1].addr, sentinels[2].addr);
+	use_url(f);
+	get(f, 1);
+	AWAIT(f, asked(old, "HGET") > 0);
+	before = asked(&sentinels[0], "SENTINEL");
+	AWAIT(f, asked(&sentinels[0], "SENTINEL") > before + 5);
+	assert_int_equal(f->n_missing, 0);
+
+	says(&sentinels[1], "ROLE", A_SENTINEL); /* a tie */
+	AWAIT(f, asked(&sentinels[1], "SENTINEL") > 3);
+	assert_int_equal(f->n_missing, 0);
+
+	says(&sentinels[2], "ROLE", A_SENTINEL);
+	AWAIT(f, f->n_found == 1);
+	says(new, "HGET", "$-1\r\n");
+	get(f, 2);
+	AWAIT(f, f->n_missing == 1);
 }
 
 /* --- servers that cannot be relied on ------------------------------------------------------- */
@@ -928,6 +1046,16 @@ int main(void)
 		cmocka_unit_test_setup_teardown(
 			a_miss_at_a_master_without_its_replica_is_checked_on_a_new_connection,
 			setup, teardown),
+		cmocka_unit_test_setup_teardown(
+			a_master_that_is_cut_off_from_its_cluster_is_not_believed, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+			a_cluster_that_is_down_serves_reads_and_loses_nothing, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+			a_miss_does_not_count_at_a_master_whose_replica_was_promoted, setup,
+			teardown),
+		cmocka_unit_test_setup_teardown(
+			a_miss_does_not_count_by_the_word_of_a_minority_of_sentinels, setup,
+			teardown),
 	};
 
 	(void)signal(SIGPIPE, SIG_IGN); /* as the daemon does */
