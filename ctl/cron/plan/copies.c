@@ -83,15 +83,14 @@ static bool read_other(const struct planner *p, struct cron_other *o)
 	const char *name = o->entry->string, *own = cron_short_name(p->own->name), *rest;
 	const char *suffix = strchrnul(name, '@');
 	const bool is_named = o->prefix[0] != '\0';
-	char copy[CRON_KEY_BYTES];
 	size_t len;
 
 	if (is_named ? strcmp(suffix, CRON_COPY) != 0 : name[0] != '@') {
 		return false;
 	}
 	name += !is_named;
-	(void)snprintf(copy, sizeof copy, "%.*s", (int)strcspn(name, "@"), name);
-	rest = cron_short_name(copy);
+	(void)snprintf(o->name, sizeof o->name, "%.*s", (int)strcspn(name, "@"), name);
+	rest = cron_short_name(o->name);
 	len = strlen(rest);
 	if (len <= HASH_BYTES || strcmp(rest, own) == 0) {
 		return false;
@@ -99,8 +98,8 @@ static bool read_other(const struct planner *p, struct cron_other *o)
 	(void)snprintf(
 		o->host, sizeof o->host, "%.*s", (int)MIN(len - HASH_BYTES, CRON_HOST_MAX), rest);
 	o->has_same_path = strcmp(rest + len - HASH_BYTES, own + strlen(own) - HASH_BYTES) == 0;
-	o->list = is_named ? NULL : planner_value(p, "@", copy)->json;
-	o->post = planner_value(p, copy, CRON_COPY);
+	o->list = is_named ? NULL : planner_value(p, "@", o->name)->json;
+	o->post = planner_value(p, o->name, CRON_COPY);
 	o->version = cron_number(cron_item(o->post->json, "version"));
 	o->is_running =
 		o->post->is_unreadable ||
@@ -118,14 +117,26 @@ bool cron_next_other(const struct planner *p, struct cron_other *o)
 	return o->entry != NULL;
 }
 
-bool cron_is_posted(const struct planner *p)
+/* A machine of 0.8.0 does not say when it has stopped. */
+static int64_t has_run_until(const struct planner *p, const struct cron_other *o)
 {
+	const cJSON *seen = o->is_running ? NULL : planner_value(p, o->name, CRON_SEEN)->json;
+
+	return seen != NULL ? cron_number(cron_item(seen, "at")) : p->view->now;
+}
+
+int64_t cron_posted_until(const struct planner *p)
+{
+	int64_t until = 0;
+
 	for (struct cron_other o = {p->own->tab->prefix}; cron_next_other(p, &o);) {
 		if (o.version != 0 && o.version == p->version.hash) {
-			return true;
+			const int64_t own = has_run_until(p, &o);
+
+			until = MAX(until, own);
 		}
 	}
-	return false;
+	return until;
 }
 
 static bool lists(const cJSON *list, const char *job)

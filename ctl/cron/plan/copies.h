@@ -26,6 +26,7 @@ char *cron_seen_text(int64_t now, bool is_running);
 struct cron_other {
 	const char *prefix;
 	const cJSON *entry;
+	char name[CRON_KEY_BYTES]; /* see cron_copy.name */
 	char host[CRON_HOST_MAX + 1];
 	const struct cron_value *post;
 	const cJSON *list; /* of a copy without a name */
@@ -35,8 +36,9 @@ struct cron_other {
 
 /* Go to the next copy. false: there is none. */
 bool cron_next_other(const struct planner *p, struct cron_other *o);
-/* Has another machine posted the stored version, even if it has stopped since? */
-bool cron_is_posted(const struct planner *p);
+/* Until when has another machine run the stored version? Now, if one still does; 0: no post says.
+ */
+int64_t cron_posted_until(const struct planner *p);
 /* Are the keys of the list just the jobs of the stored version? */
 bool cron_lists_version(const struct planner *p, const cJSON *list);
 

@@ -56,7 +56,7 @@ static bool note_orphaned(const struct planner *p)
 
 /* Since when may the file have waited for the cluster? Its age alone says nothing: in an image,
  * that is the age of the build. So it counts only since the machine has last had the cluster, and
- * not if the machine has left the crontab to others. 0: it has not waited. */
+ * not while the machine has left the crontab to others. 0: it has not waited. */
 static int64_t waiting_since(const struct planner *p)
 {
 	const struct cron_copy *own = p->own;
@@ -68,8 +68,10 @@ static int64_t waiting_since(const struct planner *p)
 	if (earliest <= restored && restored <= p->view->now) {
 		return earliest;
 	}
-	if (seen != NULL && (ctl_is(seen, "running") || !cron_is_posted(p))) {
-		since = MIN(since, earliest);
+	if (seen != NULL) {
+		const int64_t left_until = ctl_is(seen, "running") ? 0 : cron_posted_until(p);
+
+		since = MIN(since, MAX(earliest, left_until));
 	}
 	return p->view->now - since > CRON_LATE_S ? since : 0;
 }

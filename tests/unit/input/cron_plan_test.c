@@ -4,6 +4,8 @@
  */
 #include "tests/unit/input/cron_world.h"
 
+#include "common/format.h"
+
 #define HOUR 3600
 #define X(arg) "@every 1h x " #arg "\n"
 #define A "# name: a\n"
@@ -595,6 +597,28 @@ static void a_late_edit_has_its_times_reported(void **state)
 	}
 }
 
+static void boot(int machine, const char *lines, int64_t written)
+{
+	world_boot(&w, machine, FORMAT(1024, "%s%s", head, lines), written);
+	world_settle(&w);
+}
+
+/* The second machine stands in for the first until its own stop, and its post outlasts that. */
+/* Checks L11, L29. */
+static void an_edit_waits_since_the_last_service_has_stopped(void **state)
+{
+	deploy(0, A "@daily y\n");
+	deploy(1, A "@daily y\n");
+	world_stop(&w, 0);
+	pass(HOUR + HOUR - 60);
+	world_stop(&w, 1);
+	pass(120);
+	boot(0, A X(0) B X(1), START);
+	boot(1, A X(0) B X(1), START);
+	assert_int_equal(missed_at_turn(0), START - 1 + HOUR + HOUR);
+	assert_int_equal(missed_at_turn(1), START - 1 + HOUR + HOUR);
+}
+
 /* Checks L24. */
 static void a_version_goes_with_its_last_machine_but_not_in_a_restart(void **state)
 {
@@ -738,6 +762,7 @@ int main(void)
 		BOTH(a_new_line_waits_for_each_similar_run),
 		BOTH(a_due_time_is_taken_over_or_reported),
 		BOTH(a_late_edit_has_its_times_reported),
+		BOTH(an_edit_waits_since_the_last_service_has_stopped),
 		BOTH(an_edit_runs_no_time_from_before_the_restore),
 		BOTH(an_image_from_before_a_restore_has_no_past_time_on_a_running_machine),
 		BOTH(a_version_goes_with_its_last_machine_but_not_in_a_restart),
