@@ -100,6 +100,8 @@ void cron_record_parse(struct cron_state *ret_state, const char *text)
 	s->next = number(json, "next");
 	parse_offset(s, json);
 	s->skipped = (struct cron_gap){number(json, "skipped"), number(json, "until")};
+	s->early_after = number(json, "early_after");
+	s->early_until = number(json, "early_until");
 	s->paused = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(json, "paused"));
 	s->decided = number(json, "decided");
 	s->held = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(json, "held"));
@@ -224,6 +226,8 @@ char *cron_record_text(const struct cron_state *s)
 	}
 	add_number(json, "skipped", s->skipped.first);
 	add_number(json, "until", s->skipped.until);
+	add_number(json, "early_after", s->early_after);
+	add_number(json, "early_until", s->early_until);
 	add_flag(json, "paused", s->paused);
 	add_number(json, "decided", s->paused || s->predecessor[0] != '\0' ? s->decided : 0);
 	add_flag(json, "held", s->held);

@@ -230,6 +230,9 @@ void cron_pause(struct cron_state *s, bool paused, int64_t now)
 		s->moved = false;
 		s->left_by = 0;
 	}
+	if (resumes) {
+		s->early_after = s->early_until = 0;
+	}
 	if (resumes && s->retry_at != 0) {
 		give_up(s);
 	}
@@ -256,6 +259,19 @@ void cron_miss_earlier(struct cron_state *s, int64_t after)
 	if (!s->paused && first != 0 && first <= s->from) {
 		miss_since(s, first, s->from);
 	}
+}
+
+bool cron_miss_early_times(struct cron_state *s, int64_t read)
+{
+	const int64_t after = MAX(read, s->early_after);
+	const int64_t first = after < s->early_until ? next_after(s, after) : 0;
+
+	if (s->paused || first == 0 || first > s->early_until) {
+		return false;
+	}
+	miss_since(s, first, s->early_until);
+	s->early_until = after;
+	return true;
 }
 
 void cron_retire(struct cron_state *s, int64_t now)

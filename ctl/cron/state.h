@@ -94,6 +94,9 @@ struct cron_state {
 	bool has_offset;
 	int64_t offset_s;
 	struct cron_gap skipped; /* by a pause or an edit, and not yet in the log */
+	/* The times in between are from before the cluster had this schedule, and have had neither
+	 * a run nor a report. 0.8.0 drops these fields. */
+	int64_t early_after, early_until;
 	bool paused;
 	int64_t decided; /* when the user has paused or resumed it, for a rename; or 0 */
 	bool held; /* paused until the user decides: its line may be the edit of a paused one */
@@ -139,6 +142,8 @@ void cron_pause(struct cron_state *s, bool paused, int64_t now);
 void cron_retire(struct cron_state *s, int64_t now);
 /* The job's times between `after` and `from` get no run, and are missed. */
 void cron_miss_earlier(struct cron_state *s, int64_t after);
+/* A machine has had the line since `read`, so the early times after that are missed. */
+bool cron_miss_early_times(struct cron_state *s, int64_t read);
 /* A new job may be the edit of `other`: it has none of its times, and begins paused if that is. */
 void cron_follow_job(struct cron_state *s, const struct cron_state *other);
 /* The job has the command of a paused job now. */

@@ -376,10 +376,14 @@ static bool has_new_times(const struct planner *p, const struct cron_job *job)
 		       : strcmp(ctl_text(own_list(p), job->is.name), listed_times(job, times)) != 0;
 }
 
+static bool has_schedule_of(const struct cron_state *s, const struct cron_job *job)
+{
+	return strcmp(s->schedule.text, job->schedule.text) == 0 && strcmp(s->zone, job->zone) == 0;
+}
+
 static bool has_times_of(const struct cron_state *s, const struct cron_job *job)
 {
-	return strcmp(s->schedule.text, job->schedule.text) == 0 &&
-	       strcmp(s->zone, job->zone) == 0 && s->grace_s == (int64_t)(job->is.grace_ms / 1000);
+	return has_schedule_of(s, job) && s->grace_s == (int64_t)(job->is.grace_ms / 1000);
 }
 
 /* From when on does the line run? No time falls between a line and the one that it follows. */
@@ -391,11 +395,34 @@ static int64_t line_start(const struct planner *p, const struct cron_state *s)
 	return MIN(p->view->now, MAX(s->from, p->version.at));
 }
 
+/* Another machine may have read the new schedule earlier, and be without the cluster. `from` is as
+ * before the edit, unless cron_settle() has set it to the start of the wait. */
+static void note_early_times(const struct planner *p, struct cron_state *s, int64_t from)
+{
+	const int64_t since = p->version.since;
+
+	s->early_after = from == since ? s->last.time : from;
+	s->early_until = since != 0 ? MIN(s->from, since) : s->from;
+}
+
+/* This machine has waited with an edit, and another one has brought it to the cluster first. */
+static void report_early_times(struct planner *p, const char *name, const struct cron_job *job)
+{
+	const int64_t read = p->own->unsent;
+	struct cron_state s = *planner_record(p, name);
+
+	if (read != 0 && p->view->now - read > CRON_LATE_S && has_schedule_of(&s, job) &&
+		cron_miss_early_times(&s, read)) {
+		planner_write_record(p, name, &s, "");
+	}
+}
+
 static void enrol_line(struct planner *p, const char *name, const struct cron_job *job)
 {
 	const uint32_t line = p->is_named ? cron_times_of(p->own->tab, job) : 0;
 	struct cron_state s = *planner_record(p, name);
 	const int64_t from = s.from;
+	const bool had_schedule = has_schedule_of(&s, job);
 	char message[CRON_KEY_BYTES] = "";
 	bool is_edited, has_moved = false;
 
@@ -413,7 +440,11 @@ static void enrol_line(struct planner *p, const char *name, const struct cron_jo
 		has_moved = cron_follow_zone(&s, p->view->now);
 	}
 	if (!cron_compare(&s, job, p->own->host, is_edited, line_start(p, &s)) && !has_moved) {
+		report_early_times(p, name, job);
 		return;
+	}
+	if (!had_schedule && has_schedule_of(&s, job)) {
+		note_early_times(p, &s, from);
 	}
 	/* The times of a late edit are only reported. The line may be younger than the wait, and
 	 * another machine or a lost cluster may have run them under another name. */

@@ -619,6 +619,79 @@ static void an_edit_waits_since_the_last_service_has_stopped(void **state)
 	assert_int_equal(missed_at_turn(1), START - 1 + HOUR + HOUR);
 }
 
+/* The second machine reads the edit at once, but is without the cluster until end_slow_deploy().
+ * The first reads it an hour later. */
+static void begin_slow_deploy(const char *before, const char *after)
+{
+	deploy(0, before);
+	deploy(1, before);
+	w.machines[1].tab = NULL;
+	pass(HOUR + 60);
+	load(0, after);
+}
+
+static void end_slow_deploy(const char *after)
+{
+	load(1, after);
+	w.machines[1].unsent = w.machines[1].written = START;
+	world_settle(&w);
+}
+
+/* Checks L11. */
+static void a_late_edit_has_its_times_reported_if_another_machine_brings_it_first(void **state)
+{
+	static const char edit[] = A X(0) B X(1) "@every 1h y\n";
+
+	begin_slow_deploy(A "@daily x\n@every 1h y\n", edit);
+	world_settle(&w);
+	assert_int_equal(record(0).missed + record(1).missed, 0);
+	pass(HOUR);
+	assert_true(world_turn(&w, 0));
+	end_slow_deploy(edit);
+	for (size_t line = 0; line < 2; line++) {
+		assert_int_equal(record(line).missed, START - 1 + HOUR);
+		assert_int_equal(record(line).skipped.until, START + HOUR + 61);
+	}
+	assert_int_equal(record(2).missed, 0);
+}
+
+/* Checks L11. */
+static void two_late_machines_report_each_time_once(void **state)
+{
+	struct cron_state s;
+
+	begin_slow_deploy("", X(0));
+	w.now += HOUR;
+	world_settle(&w);
+	s = record(0);
+	assert_int_equal(s.missed, START - 1 + HOUR + HOUR);
+	s.skipped = (struct cron_gap){0};
+	world_save(&w, job(0), &s);
+	end_slow_deploy(X(0));
+	s = record(0);
+	assert_int_equal(s.missed, START - 1 + HOUR);
+	assert_true(s.skipped.until < START - 1 + HOUR + HOUR);
+	s.missed = 0;
+	world_save(&w, job(0), &s);
+	end_slow_deploy(X(0));
+	assert_int_equal(record(0).missed, 0);
+}
+
+static void the_second_machine_reports_no_time_of_a_pause_or_of_a_former_line(void **state)
+{
+	static const char edit[] = A "@every 1h y\n" X(1) X(2);
+
+	deploy(0, A "@daily y\n" X(0));
+	world_pause(&w, job(0), true);
+	begin_slow_deploy(A "@daily y\n" X(0), edit);
+	pass(60);
+	world_pause(&w, job(0), false);
+	end_slow_deploy(edit);
+	for (size_t line = 0; line < 3; line++) {
+		assert_int_equal(record(line).missed, 0);
+	}
+}
+
 /* Checks L24. */
 static void a_version_goes_with_its_last_machine_but_not_in_a_restart(void **state)
 {
@@ -763,6 +836,9 @@ int main(void)
 		BOTH(a_due_time_is_taken_over_or_reported),
 		BOTH(a_late_edit_has_its_times_reported),
 		BOTH(an_edit_waits_since_the_last_service_has_stopped),
+		BOTH(a_late_edit_has_its_times_reported_if_another_machine_brings_it_first),
+		BOTH(two_late_machines_report_each_time_once),
+		BOTH(the_second_machine_reports_no_time_of_a_pause_or_of_a_former_line),
 		BOTH(an_edit_runs_no_time_from_before_the_restore),
 		BOTH(an_image_from_before_a_restore_has_no_past_time_on_a_running_machine),
 		BOTH(a_version_goes_with_its_last_machine_but_not_in_a_restart),
