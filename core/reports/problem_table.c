@@ -427,7 +427,8 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"CoordfsValueBlocked", "0s",
 		"programs wait until this machine gives up a cached value",
 		"wait if that machine is still sending the value. If it hangs, resume it, or stop "
-		"its coordd",
+		"its coordd. If its process `coordd-notifier` is stopped, as by a debugger, resume "
+		"that process",
 		.cause = "programs have waited for 10 s (or `--worry-after`, if that is less) for "
 			 "a machine that has the value cached. Values in private directories are "
 			 "not named"},

@@ -493,7 +493,7 @@ static void add_stall(const struct problems *p, const struct cache_stall *stall)
 	}
 	problems_add(p, found,
 		"programs have waited for %s until %s%s gives up its cached copy: they go on when "
-		"that machine answers, or after its --ttl of %s",
+		"that machine has done so, or has been silent for its --ttl of %s",
 		span_of(stall->waited_ms).text, problems_machine(n, s->node, machine), number,
 		span_of(s->ttl_ms).text);
 }

@@ -479,7 +479,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: programs wait until this machine gives up a cached value"
-          description: "Next step: wait if that machine is still sending the value. If it hangs, resume it, or stop its coordd."
+          description: "Next step: wait if that machine is still sending the value. If it hangs, resume it, or stop its coordd. If its process `coordd-notifier` is stopped, as by a debugger, resume that process."
       - alert: CoordfsHistoryShort
         expr: max without (instance, pod, node) (coordfs_problem{problem="history_short"})
         for: 5m

@@ -100,6 +100,7 @@ make_stuck() { # NAME
 	write "$1" new &
 	writer=$!
 	wait_until 20 reports 1 value_blocked ''
+	status_on 1 | grep coordd-notifier
 	kill -STOP "$pid"
 	wait_until 5 is_in_state "$pid" T
 	kill -USR1 "$reader"
