@@ -868,7 +868,10 @@ void client_need_status(const struct client *c, const struct answer *a)
 			"--socket",
 			asked_url(c));
 	case -ECONNREFUSED:
-		ctl_fail(CTL_FAILED, "the node at %s has died: start coordd again", asked_url(c));
+		ctl_fail(CTL_FAILED,
+			"the node at %s has died: start coordd again. If its service still runs, "
+			"see its log",
+			asked_url(c));
 	case -EACCES:
 		ctl_fail(CTL_FAILED,
 			"%s is closed to you: you need search permission (x) for all directories "

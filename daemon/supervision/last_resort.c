@@ -4,6 +4,7 @@
 #include "daemon/supervision/last_resort.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "include/coordfs/problem.h"
 #include "daemon/supervision/journal_file.h"
@@ -31,6 +32,23 @@ static void find_wait(uint32_t coordd, struct hang *h)
 	(void)snprintf(h->wchan, sizeof(h->wchan), "unknown");
 }
 
+/* A killed thread stays until its tracer lets it go. 0: no thread has a tracer. */
+static uint32_t find_debugger(uint32_t coordd)
+{
+	static const char field[] = "\nTracerPid:";
+	struct proc_list threads = {.pid = coordd};
+	char status[PROC_STATUS_BYTES];
+	uint32_t tracer = 0;
+
+	(void)proc_list_next(&threads); /* or it is empty */
+	for (size_t i = 0; i < threads.n && tracer == 0; i++) {
+		if (proc_read_status(threads.ids[i], status) > 0 && strstr(status, field) != NULL) {
+			tracer = (uint32_t)strtoul(strstr(status, field) + strlen(field), NULL, 10);
+		}
+	}
+	return tracer;
+}
+
 static void find_program(uint32_t tid, struct hang *h)
 {
 	struct core_task task;
@@ -51,12 +69,19 @@ static void abort_mount(pid_t coordd, struct journal_head *head, const struct se
 {
 	struct hang h = {.pid = 0};
 	char command[TRACE_NAME_BYTES(sizeof(h.command))];
+	const uint32_t debugger = find_debugger((uint32_t)coordd);
+	char quit[80];
 	const char *next;
 
 	find_wait((uint32_t)coordd, &h);
 	find_program(head->hang.looked_at, &h);
 	tell_successor(&head->hang, &h);
 	next = stuck_mount_abort_at(head->notifier.mountpoint, o->dir);
+	if (debugger != 0) {
+		(void)snprintf(quit, sizeof(quit), /* fits */
+			"quit the debugger that is attached to coordd: process %" PRIu32, debugger);
+		next = quit;
+	}
 	TRACE(&o->trace, TRACE_ERROR, "supervisor.stuck",
 		"wchan=%s looked_at=%" PRIu32 " command=%s next=\"%s\"", h.wchan, h.pid,
 		trace_name(command, h.command, strlen(h.command)),

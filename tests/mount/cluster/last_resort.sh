@@ -46,6 +46,26 @@ so_is_one_that_has_no_guard() {
 	ends_well "$first"
 }
 
+# The tracer stands for a debugger at its prompt.
+a_debugger_that_keeps_coordd_is_named() {
+	local pid tracer
+
+	begin
+	: >"$dir/coordd.log"
+	supervised "${client[@]}" --supervise --ttl $((2 + SLOW))s
+	pid=$(node_pid c)
+	: >"$work/tracer"
+	python3 "$SOURCE/tests/mount/cluster/kill_notifier.py" keep "$pid" >"$work/tracer" &
+	tracer=$!
+	wait_until 10 told tracer ready
+	kill -STOP "$pid"
+	wait_until 30 grep 'ERROR supervisor.stuck' "$dir/coordd.log"
+	grep "supervisor.stuck .* next=\"quit the debugger that is attached to coordd: process $tracer\"" "$dir/coordd.log"
+	kill "$tracer"
+	wait_until 30 is_replaced "$pid"
+	ends_well "$first"
+}
+
 # The script between the two removes what only a new supervisor passes on.
 coordd_warns_of_a_supervisor_without_a_last_resort() {
 	begin
@@ -64,4 +84,5 @@ coordd_warns_of_a_supervisor_without_a_last_resort() {
 run_cases \
 	coordd_warns_of_a_supervisor_without_a_last_resort \
 	a_coordd_that_sigkill_does_not_end_is_freed \
-	so_is_one_that_has_no_guard
+	so_is_one_that_has_no_guard \
+	a_debugger_that_keeps_coordd_is_named
