@@ -21,7 +21,7 @@ static const struct cron_settings defaults = {
 	.retry_delay_ms = MINUTE_MS, .grace_ms = 10 * MINUTE_MS};
 
 const struct cron_setting cron_setting_rows[] = {
-	{"retries", offsetof(struct cron_settings, retries), {QUANTITY_COUNT, 0, 1000}},
+	{"retries", offsetof(struct cron_settings, retries), {QUANTITY_COUNT, 0, CRON_RETRIES_MAX}},
 	{"retry-delay", offsetof(struct cron_settings, retry_delay_ms),
 		{QUANTITY_SECONDS, 0, DAY_MS}},
 	{"grace", offsetof(struct cron_settings, grace_ms),

@@ -13,7 +13,8 @@
 #define CRON_NAME_MAX 200
 #define CRONTAB_NAME_MAX 32
 #define CRON_FULL_NAME_MAX (CRONTAB_NAME_MAX + 1 + CRON_NAME_MAX)
-#define CRON_JOBS_MAX 10000 /* the status examines no more */
+#define CRON_JOBS_MAX 10000   /* the status examines no more */
+#define CRON_RETRIES_MAX 1000 /* arbitrary */
 #define CRONTAB_BYTES_MAX (4u << 20)
 #define CRONTAB_ERROR_MAX 511
 

@@ -274,7 +274,7 @@ bool cron_miss_early_times(struct cron_state *s, int64_t read)
 	return true;
 }
 
-void cron_retire(struct cron_state *s, int64_t now)
+static void report_owed_runs(struct cron_state *s, int64_t now)
 {
 	if (s->requested) {
 		s->requested = false;
@@ -286,6 +286,30 @@ void cron_retire(struct cron_state *s, int64_t now)
 	if (s->retry_at != 0) {
 		give_up(s);
 	}
+}
+
+/* The run under way is of another command than the job's, so its failure is final. The process that
+ * records its end may be of an older release, and knows only these counts. */
+static void use_up_retries(struct cron_state *s)
+{
+	s->failures = CRON_RETRIES_MAX;
+	s->losses = CRON_LOSSES_MAX;
+}
+
+void cron_lose_command(struct cron_state *s, int64_t now)
+{
+	report_owed_runs(s, now);
+	if (owes_run(s, now)) {
+		count_from(s, now);
+	}
+	if (s->last.result == CRON_RUNNING || s->predecessor[0] != '\0') {
+		use_up_retries(s);
+	}
+}
+
+void cron_retire(struct cron_state *s, int64_t now)
+{
+	report_owed_runs(s, now);
 	s->notices &= ~(unsigned)CRON_NOTICE_HELD;
 	s->schedule = (struct schedule){0};
 	s->differs[0] = '\0';
@@ -338,9 +362,13 @@ static void limit_retry(struct cron_state *s, const char *name, const char *form
  * there, and other jobs may await it. */
 static void keep_run(struct cron_state *s, const struct cron_run *run)
 {
-	if (run->result == CRON_RUNNING) {
-		s->last = *run;
+	if (run->result != CRON_RUNNING) {
+		return;
 	}
+	if (s->last.token != run->token) {
+		use_up_retries(s);
+	}
+	s->last = *run;
 }
 
 void cron_end_wait(struct cron_state *s, const char *name, const struct cron_settings *is,
@@ -379,6 +407,9 @@ void cron_reopen(struct cron_state *s, int64_t now)
 	ASSERT(s->moved);
 	*s = (struct cron_state){
 		.from = MAX(closed.from, now), .moves = closed.moves, .last = closed.last};
+	if (s->last.result == CRON_RUNNING) {
+		use_up_retries(s);
+	}
 	cron_follow_job(s, &closed);
 }
 

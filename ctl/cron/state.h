@@ -140,6 +140,9 @@ void cron_pause(struct cron_state *s, bool paused, int64_t now);
 
 /* No crontab has the line any more. A run that the job still owes is missed. */
 void cron_retire(struct cron_state *s, int64_t now);
+/* The job's command has passed to another job. The runs that it owes are missed or failed, so that
+ * its new command makes up for none of them. */
+void cron_lose_command(struct cron_state *s, int64_t now);
 /* The job's times between `after` and `from` get no run, and are missed. */
 void cron_miss_earlier(struct cron_state *s, int64_t after);
 /* A machine has had the line since `read`, so the early times after that are missed. */

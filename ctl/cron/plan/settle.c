@@ -378,6 +378,24 @@ static void open_added(struct planner *p)
 	}
 }
 
+/* A name that goes on with another command must not run that in the place of its former one. */
+static void report_runs_of_origins(struct planner *p)
+{
+	for (size_t i = 0; i < p->version.jobs.n; i++) {
+		const char *job = p->version.jobs.at[i].name;
+		struct cron_state s;
+
+		if (!cron_version_is_origin(p->version.json, job)) {
+			continue;
+		}
+		s = *planner_record(p, job);
+		if (s.from != 0 && !s.moved) {
+			cron_lose_command(&s, p->view->now);
+			planner_write_record(p, job, &s, "");
+		}
+	}
+}
+
 /* This precedes the holds, so that a pause passes no further than its command. */
 static void drop_unpaused_origins(struct planner *p)
 {
@@ -509,8 +527,8 @@ static void end_waits(struct planner *p)
 void cron_settle(struct planner *p)
 {
 	static void (*const stages[])(struct planner * p) = {end_waits, move_renamed, adopt_strays,
-		retire_gone, open_added, drop_unpaused_origins, hold_by_origins, note_paused_starts,
-		note_revert, finish};
+		retire_gone, open_added, report_runs_of_origins, drop_unpaused_origins,
+		hold_by_origins, note_paused_starts, note_revert, finish};
 
 	if (p->version.json == NULL) {
 		return;

@@ -104,13 +104,24 @@ int cron_version_age(const struct cron_version *v, uint32_t hash)
 	return age;
 }
 
+bool cron_version_is_origin(const cJSON *stored, const char *job)
+{
+	CRON_EACH (origin, cron_item(stored, "origins")) {
+		if (cJSON_IsString(origin) && strcmp(origin->valuestring, job) == 0) {
+			return true;
+		}
+	}
+	return false;
+}
+
 const char *cron_version_job(const cJSON *stored, uint32_t hash, size_t line)
 {
 	const char *job =
 		cJSON_GetStringValue(cJSON_GetArrayItem(cron_item(stored, "names"), (int)line));
 
-	if (cron_number(cron_item(stored, "version")) != hash ||
-		cron_item(cron_item(stored, "origins"), job) != NULL) {
+	if (cron_number(cron_item(stored, "version")) != hash || job == NULL ||
+		cron_item(cron_item(stored, "origins"), job) != NULL ||
+		cron_version_is_origin(stored, job)) {
 		return NULL;
 	}
 	return job;

@@ -43,8 +43,10 @@ bool cron_version_has(const struct cron_version *v, const char *job);
 /* 0 for the newest hash, and more for older ones. CRON_VERSIONS_MAX: it is unknown. */
 int cron_version_age(const struct cron_version *v, uint32_t hash);
 
+/* Has the job's command passed to another job, and is that still to be settled? */
+bool cron_version_is_origin(const cJSON *stored, const char *job);
 /* The job that a machine with the version `hash` may start for a line. NULL: another version is
- * stored, or the job may yet get a pause from its origin. */
+ * stored, the job may yet get a pause from its origin, or it is an origin itself. */
 const char *cron_version_job(const cJSON *stored, uint32_t hash, size_t line);
 
 /* The lines of a crontab. The caller frees them. */

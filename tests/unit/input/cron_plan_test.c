@@ -306,6 +306,96 @@ static void a_failure_is_taken_before_another_job_gets_its_record(void **state)
 	assert_int_not_equal(record(0).failure_to_notify, 0);
 }
 
+/* The run of the job ends, and its line has allowed a retry. */
+static void end_with_retry(const char *name, enum cron_result result)
+{
+	struct cron_state s = world_record(&w, name);
+
+	cron_end(&s, &(struct cron_settings){.retries = 1}, result, w.now);
+	world_save(&w, name, &s);
+}
+
+enum debt {
+	DUE_TIME,
+	REQUEST,
+	RETRY,
+	RUN_THAT_FAILS,
+	RUN_THAT_IS_LOST,
+	DEBTS
+};
+
+static void incur(enum debt debt)
+{
+	struct cron_state s = record(0);
+
+	if (debt == DUE_TIME) {
+		w.now += HOUR;
+	} else if (debt == REQUEST) {
+		s.requested = true;
+		world_save(&w, job(0), &s);
+	} else {
+		world_begin_run(&w, job(0));
+	}
+	if (debt == RETRY) {
+		end_with_retry(job(0), CRON_FAILED);
+	}
+}
+
+/* Checks L11. */
+static void a_name_that_loses_its_command_reports_the_runs_that_it_owes(void **state)
+{
+	for (int i = 0; i < 2 * DEBTS; i++) {
+		const enum debt debt = i / 2;
+
+		world_fini(&w);
+		w = world_new();
+		deploy(0, i % 2 == 0 ? A X(0) : A X(0) B Y);
+		incur(debt);
+		deploy(0, A Y B X(0));
+		if (debt > RETRY) {
+			end_with_retry(job(0), debt == RUN_THAT_FAILS ? CRON_FAILED : CRON_LOST);
+		}
+		assert_int_equal(record(0).missed != 0, debt < RETRY);
+		assert_int_equal(record(0).failure_to_notify != 0, debt >= RETRY);
+		assert_false(world_turn(&w, 0));
+		assert_int_equal(record(0).next, START - 1 + 24 * HOUR);
+	}
+}
+
+static void no_turn_takes_the_retry_before_it_is_given_up(void **state)
+{
+	deploy(0, A X(0));
+	incur(RETRY);
+	load(0, A Y B X(0));
+	while (world_step(&w, 0)) {
+		assert_true(job(0) == NULL || record(0).retry_at == 0);
+	}
+}
+
+static void an_edited_command_takes_the_retry_of_its_job(void **state)
+{
+	deploy(0, A X(0));
+	incur(RETRY);
+	deploy(0, A X(1) B Y);
+	assert_true(world_turn(&w, 0));
+}
+
+/* Checks L11. */
+static void a_line_does_not_retry_the_run_of_the_job_that_has_had_its_name(void **state)
+{
+	for (int is_new = 0; is_new < 2; is_new++) {
+		world_fini(&w);
+		w = world_new();
+		deploy(0, is_new ? A X(0) : A X(0) C Y);
+		world_begin_run(&w, job(0));
+		deploy(0, is_new ? B X(0) : B X(0) C Y);
+		deploy(0, A Y B X(0));
+		end_with_retry(job(0), CRON_FAILED);
+		assert_int_not_equal(record(0).failure_to_notify, 0);
+		assert_false(world_turn(&w, 0));
+	}
+}
+
 static void a_job_and_its_crontab_can_get_their_names_at_once(void **state)
 {
 	deploy_used("V=1\n" X(0));
@@ -825,6 +915,10 @@ int main(void)
 		BOTH(a_run_outlasts_the_rename_of_another_job_to_its_name),
 		BOTH(a_job_leaves_the_run_of_another_behind_when_it_is_renamed),
 		NAMED(a_failure_is_taken_before_another_job_gets_its_record),
+		BOTH(a_name_that_loses_its_command_reports_the_runs_that_it_owes),
+		NAMED(no_turn_takes_the_retry_before_it_is_given_up),
+		BOTH(an_edited_command_takes_the_retry_of_its_job),
+		NAMED(a_line_does_not_retry_the_run_of_the_job_that_has_had_its_name),
 		UNNAMED(a_job_and_its_crontab_can_get_their_names_at_once),
 		NAMED(a_return_to_an_earlier_version_is_notified),
 		NAMED(a_rollback_names_the_jobs_that_change_or_are_paused),
