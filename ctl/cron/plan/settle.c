@@ -122,6 +122,16 @@ static bool copy_log(const struct planner *p, const char *from, const char *to)
 	return is_done;
 }
 
+/* A notification that fails again marks the job under its new name. */
+static void remove_mark(const struct planner *p, const char *job)
+{
+	struct cron_write *w = planner_write(p, job, CRON_MARK_UNSENT, NULL);
+
+	if (w != NULL) {
+		w->is_optional = true; /* it ends by itself after CRON_POST_TTL_S */
+	}
+}
+
 static void deliver(
 	struct planner *p, const char *from, const char *to, const struct cron_state *decider)
 {
@@ -131,6 +141,7 @@ static void deliver(
 
 	/* A job that gets its name back during a run has the later log there. */
 	if (strcmp(closed.predecessor, to) == 0 || copy_log(p, from, to)) {
+		remove_mark(p, from);
 		cron_inherit(&s, to, &closed, from);
 		if (decider != NULL) {
 			cron_take_decision(&s, decider);

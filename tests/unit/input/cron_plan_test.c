@@ -396,6 +396,17 @@ static void a_line_does_not_retry_the_run_of_the_job_that_has_had_its_name(void 
 	}
 }
 
+static void a_rename_leaves_no_mark_of_a_failed_notification(void **state)
+{
+	char mark[2 * CRON_KEY_BYTES];
+
+	deploy(0, A X(0));
+	(void)snprintf(mark, sizeof mark, "%s" CRON_MARK_UNSENT, job(0));
+	world_put(&w, mark, "a notification has failed");
+	deploy(0, B X(0));
+	assert_null(cron_item(w.values, mark));
+}
+
 static void a_job_and_its_crontab_can_get_their_names_at_once(void **state)
 {
 	deploy_used("V=1\n" X(0));
@@ -919,6 +930,7 @@ int main(void)
 		NAMED(no_turn_takes_the_retry_before_it_is_given_up),
 		BOTH(an_edited_command_takes_the_retry_of_its_job),
 		NAMED(a_line_does_not_retry_the_run_of_the_job_that_has_had_its_name),
+		BOTH(a_rename_leaves_no_mark_of_a_failed_notification),
 		UNNAMED(a_job_and_its_crontab_can_get_their_names_at_once),
 		NAMED(a_return_to_an_earlier_version_is_notified),
 		NAMED(a_rollback_names_the_jobs_that_change_or_are_paused),
