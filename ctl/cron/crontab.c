@@ -36,6 +36,7 @@ struct reader {
 	unsigned line;
 	struct cron_settings next; /* of the next job */
 	bool has_settings;         /* a comment has changed them */
+	char name_above[CRON_NAME_MAX + 1];
 	char zone[ZONE_NAME_MAX + 1];
 };
 
@@ -146,6 +147,9 @@ static bool read_comment(struct reader *r, char *text)
 	if (schedule_parse(&(struct schedule){0}, text, error) != NULL) {
 		if (r->has_settings) {
 			r->tab->unused_settings_line = r->line;
+		}
+		if (r->next.name[0] != '\0') {
+			memcpy(r->name_above, r->next.name, sizeof r->name_above);
 		}
 		r->has_settings = false;
 		r->next = defaults;
@@ -415,6 +419,7 @@ static bool read_job(struct reader *r, const char *line)
 	}
 	memcpy(stpcpy(job.is.name, tab->prefix), r->next.name, strlen(r->next.name) + 1);
 	memcpy(job.zone, r->zone, sizeof job.zone);
+	memcpy(job.name_above, r->name_above, sizeof job.name_above);
 	job.hash = cron_hash(command);
 	split_command(&job, command);
 	GROW(tab->jobs, tab->jobs_cap, tab->n_jobs + 1);
@@ -434,7 +439,11 @@ static bool read_line(struct reader *r, char *line)
 	if (is_variable(line)) {
 		return read_variable(r, line);
 	}
-	return line[0] == '\0' || read_job(r, line);
+	if (line[0] != '\0' && !read_job(r, line)) {
+		return false;
+	}
+	r->name_above[0] = '\0';
+	return true;
 }
 
 bool crontab_parse(struct crontab *ret_tab, const char *text, size_t len)
@@ -484,6 +493,36 @@ bool crontab_read(struct crontab *ret_tab, const char *path)
 			"which cron(8) runs too: copy the jobs, without the user");
 	}
 	return crontab_parse(ret_tab, text, len);
+}
+
+static bool has_unnamed_line(const struct crontab *tab, uint32_t hash)
+{
+	for (size_t i = 0; i < tab->n_jobs; i++) {
+		if (!tab->jobs[i].is_named && tab->jobs[i].hash == hash) {
+			return true;
+		}
+	}
+	return false;
+}
+
+/* The file alone cannot show the mistake: an unrelated line may follow a job that is switched off.
+ */
+bool crontab_keeps_job_names(const struct crontab *was, struct crontab *tab)
+{
+	for (size_t i = 0; i < tab->n_jobs; i++) {
+		const struct cron_job *job = &tab->jobs[i];
+		const char *name = job->name_above;
+
+		if (!job->is_named && name[0] != '\0' && job_called(was, name) != NULL &&
+			job_called(tab, name) == NULL && !has_unnamed_line(was, job->hash)) {
+			return refuse(&(struct reader){tab, job->line},
+				"the job '%s' would lose its name and settings to the line that is "
+				"commented out: move that line above '# name:'. If this is another "
+				"job, give it a name",
+				name);
+		}
+	}
+	return true;
 }
 
 void crontab_fini(struct crontab *tab)

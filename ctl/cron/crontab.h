@@ -29,6 +29,8 @@ struct cron_settings {
 struct cron_job {
 	unsigned line;
 	bool is_named; /* by a comment */
+	/* The name of a job that is commented out above this line, with no empty line between. */
+	char name_above[CRON_NAME_MAX + 1];
 	struct cron_settings is;
 	struct schedule schedule;
 	char zone[ZONE_NAME_MAX + 1]; /* of CRON_TZ, or else of this machine */
@@ -62,6 +64,9 @@ struct crontab {
 bool crontab_parse(struct crontab *ret_tab, const char *text, size_t len);
 bool crontab_read(struct crontab *ret_tab, const char *path);
 void crontab_fini(struct crontab *tab);
+/* Check the edit from `was` to `tab` for a job that loses its name by mistake, because its former
+ * line stays as a comment above the new one. false: see the `error` of `tab`. */
+bool crontab_keeps_job_names(const struct crontab *was, struct crontab *tab);
 
 /* Cut a line of /etc/environment down to NAME=VALUE. NULL: it sets no variable. */
 char *cron_environment_line(char *line);

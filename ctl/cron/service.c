@@ -288,7 +288,8 @@ static void follow_file(struct scheduler *s)
 	if (is_same(&s->seen, &s->read) || !is_same(&s->seen, &before)) {
 		return;
 	}
-	is_right = cron_load(&tab, path) && keeps_name(&s->service, &tab);
+	is_right = cron_load(&tab, path) && keeps_name(&s->service, &tab) &&
+		   crontab_keeps_job_names(&s->service.tab, &tab);
 	s->seen = look_at(path);
 	if (is_same(&s->seen, &before)) {
 		s->read = before;

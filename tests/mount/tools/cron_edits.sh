@@ -262,6 +262,17 @@ a_wrong_file_is_told() {
 	lines_are told "$PWD/crontab missed"
 }
 
+a_job_keeps_its_name_below_its_former_line() {
+	begin
+	write crontab CRONTAB_NAME=shop "$NOTIFY" '# name: backup' "$NEVER true"
+	serve 1
+	wait_until 10 job_is shop/backup true
+	write crontab CRONTAB_NAME=shop "$NOTIFY" '# name: backup' "#$NEVER true" "$NEVER echo"
+	wait_until 20 grep "last edit is refused.*line 6: the job 'backup' would lose its name" news
+	job_is shop/backup '.command == "true"'
+	stop 1
+}
+
 times_that_a_later_run_makes_up_for_are_skipped() {
 	begin
 	write crontab "$NOTIFY" '# name: slow' "@every 1s $UNTIL_GO; rm go"
@@ -289,4 +300,5 @@ run_cases new_lines_wait_for_the_run_of_a_similar_one a_job_is_renamed_twice_dur
 	a_failure_is_told_by_a_machine_that_is_outdated_meanwhile a_job_returns_with_its_line the_others_go_on_when_a_canary_leaves \
 	the_others_go_on_while_a_canary_finishes_its_run a_stopped_run_without_a_line_is_told a_lost_run_without_a_line_is_told \
 	a_machine_that_undoes_a_deploy_is_told a_notification_that_fails_waits_for_a_minute_on_all_machines \
-	a_name_that_is_refused_is_told_and_can_be_taken_back a_wrong_file_is_told times_that_a_later_run_makes_up_for_are_skipped
+	a_name_that_is_refused_is_told_and_can_be_taken_back a_wrong_file_is_told a_job_keeps_its_name_below_its_former_line \
+	times_that_a_later_run_makes_up_for_are_skipped

@@ -73,6 +73,35 @@ static void comments_apply_to_one_job(void **state)
 	assert_int_equal(tab.unused_settings_line, 12);
 }
 
+#define BACKUP "# name: backup\n# max-time: 2h\n"
+
+static void an_edit_keeps_the_name_above_a_former_line(void **state)
+{
+	static const struct {
+		const char *text;
+		bool is_refused;
+	} edits[] = {
+		{BACKUP "#@daily old\n@daily new\n", true},
+		{BACKUP "#@daily old\n@hourly old\n", true},
+		{BACKUP "#@daily older\n#@daily old\n# a note\nV=1\n@daily new\n", true},
+		{"#@daily old\n" BACKUP "@daily new\n"},
+		{BACKUP "#@daily old\n" BACKUP "@daily new\n"},
+		{BACKUP "#@daily old\n@daily new\n" BACKUP "@daily old\n"},
+		{BACKUP "#@daily old\n# name: new\n@daily new\n"},
+		{BACKUP "#@daily old\n\n@daily new\n"},
+		{BACKUP "#@daily old\n@daily other\n@daily new\n"},
+		{"# name: off\n#@daily off\n@daily new\n"},
+	};
+	CLEANUP(crontab_fini) struct crontab was = accepted(BACKUP "@daily old\n@daily other\n");
+
+	for (size_t i = 0; i < ARRAY_SIZE(edits); i++) {
+		CLEANUP(crontab_fini) struct crontab tab = accepted(edits[i].text);
+
+		assert_int_equal(crontab_keeps_job_names(&was, &tab), !edits[i].is_refused);
+		assert_true(crontab_keeps_job_names(&tab, &tab));
+	}
+}
+
 /* The cluster has these names, so no release may give others. */
 static void a_name_comes_from_the_command_alone(void **state)
 {
@@ -198,6 +227,7 @@ int main(void)
 		cmocka_unit_test(variables_apply_to_the_jobs_below),
 		cmocka_unit_test(a_percent_sign_begins_the_input),
 		cmocka_unit_test(comments_apply_to_one_job),
+		cmocka_unit_test(an_edit_keeps_the_name_above_a_former_line),
 		cmocka_unit_test(a_name_comes_from_the_command_alone),
 		cmocka_unit_test(a_name_shows_no_variable_of_the_command),
 		cmocka_unit_test(the_editor_makes_no_difference),
