@@ -285,6 +285,12 @@ void cron_warn(const struct crontab *tab)
 			"and settings above it are not used\n",
 			tab->unused_settings_line);
 	}
+	if (tab->unfinished_line != 0) {
+		(void)fprintf(stderr,
+			"coordctl: warning: line %u ends without a newline: is the file cut "
+			"short?\n",
+			tab->unfinished_line);
+	}
 	for (size_t i = 0; i < tab->n_misspelt; i++) {
 		(void)fprintf(stderr,
 			"coordctl: warning: line %u sets nothing: is '# %s:' meant?\n",

@@ -464,8 +464,9 @@ bool crontab_parse(struct crontab *ret_tab, const char *text, size_t len)
 		char *line = rest, *end = line + strcspn(line, "\r\n");
 
 		rest = end + (*end != '\0') + (strncmp(end, "\r\n", 2) == 0);
-		*end = '\0';
 		r.line++;
+		ret_tab->unfinished_line = *end == '\0' ? r.line : 0;
+		*end = '\0';
 		if (!read_line(&r, trim(line))) {
 			return false;
 		}

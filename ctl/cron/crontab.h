@@ -55,6 +55,7 @@ struct crontab {
 	/* The zone of this machine when the crontab was read. */
 	char local_zone[ZONE_NAME_MAX + 1];
 	unsigned unused_settings_line; /* the last job that is commented out with settings; or 0 */
+	unsigned unfinished_line;      /* the last line, if it has no newline; or 0 */
 	struct cron_misspelling *misspelt; /* owned */
 	size_t n_misspelt, misspelt_cap;
 	char error[CRONTAB_ERROR_MAX + 1]; /* why it was refused, with the number of the line */

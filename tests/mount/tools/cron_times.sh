@@ -51,6 +51,13 @@ likely_mistakes_are_named() {
 	grep "names a user in each line.*full path" "$work/said"
 }
 
+a_last_line_without_a_newline_counts_with_a_warning() {
+	printf '@daily true\n@daily clean /srv' >"$work/cut"
+	coordctl cron --check "$work/cut" >"$work/shown" 2>"$work/said"
+	grep "line 2: @daily clean /srv" "$work/shown"
+	grep "line 2 ends without a newline" "$work/said"
+}
+
 variables_without_their_effect_are_named() {
 	# shellcheck disable=SC2016 # the job expands it
 	printf '%s\n' CRON_NOTFY=page CRONTAB_NAM=shop CRON_SECRET=1 TZ=Asia/Tokyo '@daily echo "$CRON_SECRET"%say "so"' CRON_NOTIFY=page >"$work/odd"
@@ -86,4 +93,5 @@ each_mistake_of_a_setting_is_named() {
 
 run_cases generated_schedules_have_the_times_of_croniter a_change_of_the_clocks_is_handled_as_by_cron \
 	the_example_of_the_manual_prints_what_it_shows a_wrong_line_is_named likely_mistakes_are_named \
-	no_name_is_printed_that_depends_on_earlier_edits variables_without_their_effect_are_named each_mistake_of_a_setting_is_named
+	no_name_is_printed_that_depends_on_earlier_edits variables_without_their_effect_are_named each_mistake_of_a_setting_is_named \
+	a_last_line_without_a_newline_counts_with_a_warning
