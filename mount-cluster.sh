@@ -73,7 +73,7 @@ options, before or after the verb:
   --store WHAT     where messages and values are kept: redis starts a server of the cluster's own, on
                    port PORT-1, with its data in DIR/redis; redis://HOST:PORT[,...] is one that runs
                    (until a node has started; default: in the log, and each node's memory)
-  --coordd FILE    run this coordd; install and build nothing (up)
+  --coordd FILE    run this coordd; build nothing, and install only missing tools (up)
   -- OPTION...     further options for coordd, such as --ttl 2s or --deadlock report (up; see
                    coordd --help)
   --help
