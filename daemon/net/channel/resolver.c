@@ -93,24 +93,40 @@ void resolver_unref(struct resolver *r)
 	}
 }
 
+/* Does `addresses`, as from a lookup, have one that `known` lacks? */
+static bool has_new(const struct resolved *known, const char *addresses)
+{
+	char padded[sizeof known->text + 1];
+	size_t len;
+
+	(void)snprintf(padded, sizeof padded, "%s ", known->text);
+	for (const char *ip = addresses; *ip != '\0'; ip += len) {
+		len = 1 + strcspn(ip + 1, " ");
+		if (strstr(padded, FORMAT(INET6_ADDRSTRLEN + 2, "%.*s ", (int)len, ip)) == NULL) {
+			return true;
+		}
+	}
+	return false;
+}
+
 /* lookup_fn. Only other addresses replace the known ones. */
 static void on_found(void *arg, const char *addresses)
 {
 	struct resolver *r = arg;
 	struct resolved found;
 	char err[512];
-	bool changed;
+	bool differs;
 
 	(void)snprintf(found.text, sizeof found.text, "%s%s", r->addr, addresses);
 	(void)pthread_mutex_lock(&r->mutex); /* these cannot fail */
-	changed = addresses[0] != '\0' && strcmp(found.text, r->known.text) != 0;
-	if (changed) {
+	differs = addresses[0] != '\0' && strcmp(found.text, r->known.text) != 0;
+	if (differs) {
+		r->changed |= r->known.text[0] != '\0' && has_new(&r->known, addresses);
 		r->known = found;
-		r->changed = true;
 	}
 	r->inherited = r->inherited && addresses[0] == '\0';
 	(void)pthread_mutex_unlock(&r->mutex);
-	if (changed && r->dir != NULL) {
+	if (differs && r->dir != NULL) {
 		/* If this fails, the next process waits for its own lookup. */
 		(void)identity_store_text(r->dir, r->file, found.text, err, sizeof err);
 	}

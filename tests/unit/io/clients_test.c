@@ -686,6 +686,35 @@ static void a_name_with_a_new_address_voids_all_inherited_ones(void **state)
 	assert_true(remove_addresses() == 1 || too_slow);
 }
 
+/* Looks up MOVED_HOST, which has the address 127.0.0.2. `kept` NULL: no address was kept. */
+static bool counts_as_changed(const char *kept)
+{
+	static const char addr[] = MOVED_HOST ":1";
+	struct resolver *r;
+	char err[256];
+	bool changed;
+
+	if (kept != NULL) {
+		assert_int_equal(identity_store_text(w.dir, "address.1",
+					 FORMAT(256, "%s %s", addr, kept), err, sizeof err),
+			0);
+	}
+	r = resolver_new(w.dir, 1, addr);
+	resolver_start(r);
+	AWAIT_POLLING(w.f, !resolver_is_busy(r));
+	changed = resolver_has_changed(r);
+	resolver_unref(r);
+	assert_int_equal(remove_addresses(), 1);
+	return changed;
+}
+
+static void only_an_address_that_was_not_among_the_kept_ones_is_new(void **state)
+{
+	assert_false(counts_as_changed("127.0.0.3 127.0.0.2"));
+	assert_false(counts_as_changed(NULL));
+	assert_true(counts_as_changed("127.0.0.21"));
+}
+
 static void inherited_addresses_serve_without_a_name_server(void **state)
 {
 	struct client *c;
@@ -927,6 +956,7 @@ int main(void)
 		IN_WORLD(a_client_changes_the_cluster_only_if_its_own_does_not_answer),
 		IN_WORLD(a_client_with_a_new_token_takes_any_cluster),
 		IN_WORLD(a_name_with_a_new_address_voids_all_inherited_ones),
+		IN_WORLD(only_an_address_that_was_not_among_the_kept_ones_is_new),
 		IN_WORLD(inherited_addresses_serve_without_a_name_server),
 		IN_WORLD(a_wrong_proof_is_refused),
 		IN_WORLD(a_client_before_0_3_0_is_refused),
