@@ -307,19 +307,21 @@ static void join_as_client(const struct ctl *ctl, const char *servers, const cha
 	const struct places places = places_of(ctl->name);
 	struct client_token parsed;
 	const char *wrong = client_token_parse(token, &parsed);
-	bool keeps_rights;
+	bool is_new, keeps_rights;
 
 	if (wrong != NULL) {
 		ctl_fail(CTL_FAILED, "%s", wrong);
 	}
 	machine_check_servers(servers);
-	if (access(places.client_token, F_OK) != 0) {
+	is_new = access(places.client_token, F_OK) != 0;
+	if (is_new) {
 		machine_check_fuse();
+	} else if (!token_check(&places, servers, &parsed)) {
+		(void)machine_stop_stranded_client(&places); /* else it has learned others */
+	}
+	if (is_new && access(places.socket, F_OK) != 0) {
+		servers_forget(places.dir); /* it may be of a former client */
 	} else {
-		if (!token_check(&places, servers, &parsed)) {
-			(void)machine_stop_stranded_client(
-				&places); /* else it has learned others */
-		}
 		leave_former_cluster(&places, servers, &parsed);
 	}
 	keeps_rights = runs_with_other_token(&places, &parsed);

@@ -24,8 +24,8 @@ found_cluster() { # NAME
 	on "$1" --json token --client --name farm | jq -er .token >farm.token
 }
 
-start_client() {
-	coordd --supervise --dir "$PWD/client" --mount "$PWD/tree" --connect "127.0.0.1:${ports[old]},127.0.0.1:${ports[new]}" \
+start_client() { # [SERVERS]
+	coordd --supervise --dir "$PWD/client" --mount "$PWD/tree" --connect "${1:-127.0.0.1:${ports[old]},127.0.0.1:${ports[new]}}" \
 		--client-token "$PWD/farm.token" --ttl $((5 * SLOW))s 2>"$work/said" &
 	process[client]=$!
 }
@@ -128,8 +128,40 @@ a_client_stays_out_of_a_copy_until_its_cluster_is_lost() {
 	stop client new
 }
 
+# The named address leads first to the original, as an alias does, and then to a copy.
+# `join` gets a mount helper that fails, so that the case can start the client.
+a_client_that_joins_anew_forgets_its_former_cluster() {
+	local named=127.0.0.1:${ports[new]}
+	unshare -m true || skip "no mount namespaces here"
+	begin
+	stop client old
+	start_server old --listen "$named"
+	start_client "$named"
+	wait_until 20 follows old
+	on old backup backup
+	stop client old
+	start_server old
+	ctl restore backup --dir new --listen "$named"
+	start_server new
+	mkdir bin sbin
+	cp "$BUILD/coordctl" bin/
+	ln -s "$BUILD/coordd" bin/
+	ln -s /bin/false sbin/mount.coordfs
+	# shellcheck disable=SC2016 # the inner shell expands them
+	expect_status 125 unshare -m bash -ec '
+		for dir in /etc /var/lib /mnt /run; do mount -t tmpfs none $dir; done
+		mkdir /var/lib/coordfs
+		mount --bind client /var/lib/coordfs
+		bin/coordctl join --client "$0" "$(cat farm.token)"' "$named" 2>ended
+	grep 'coordd does not start' ended
+	start_client "$named"
+	wait_until 20 follows new
+	stop client old new
+}
+
 run_cases \
 	the_units_never_give_up_after_status_1 \
 	a_client_of_a_new_cluster_tells_its_holders_and_ends_to_be_started_again \
 	after_the_steps_of_a_restore_no_client_joins_a_lost_server \
-	a_client_stays_out_of_a_copy_until_its_cluster_is_lost
+	a_client_stays_out_of_a_copy_until_its_cluster_is_lost \
+	a_client_that_joins_anew_forgets_its_former_cluster
