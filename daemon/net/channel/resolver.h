@@ -23,12 +23,17 @@ bool resolver_is_busy(struct resolver *r);
 bool resolver_address(struct resolver *r, size_t i, struct sockaddr_storage *ret_addr);
 /* Are the addresses those of a former process, which no lookup has confirmed yet? */
 bool resolver_is_inherited(struct resolver *r);
-/* Has a lookup found other addresses than were known? */
+/* Were addresses known, and has a lookup found one that was not among them? */
 bool resolver_has_changed(struct resolver *r);
 /* Drops inherited addresses, also for the next process. */
 void resolver_drop_inherited(struct resolver *r);
 struct resolver *resolver_ref(struct resolver *r);
 /* Accepts NULL. */
 void resolver_unref(struct resolver *r);
+
+static inline void resolver_unrefp(struct resolver **r)
+{
+	resolver_unref(*r);
+}
 
 #endif

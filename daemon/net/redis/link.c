@@ -8,6 +8,7 @@
 #include <utlist.h>
 
 #include "common/format.h"
+#include "daemon/net/channel/resolver.h"
 #include "daemon/net/listen.h"
 #include "include/coordfs/util.h"
 #include "daemon/net/redis/text.h"
@@ -53,7 +54,7 @@ static void settle(struct redis_link *l)
 {
 	const struct redis_link_events *events = l->events;
 
-	if (l->resolves || l->step == LINK_BREAKS) {
+	if (l->step == LINK_BREAKS) {
 		return; /* a callback is still pending */
 	}
 	if (l->closing) {
@@ -659,49 +660,34 @@ static void connect_to(struct redis_link *l, const struct sockaddr *addr)
 	}
 }
 
-static const struct sockaddr *next_address(struct redis_link *l, const struct addrinfo *found)
+/* Connect to the next address that the lookup has found. */
+static void end_lookup(struct redis_link *l)
 {
-	const struct addrinfo *a;
+	CLEANUP(resolver_unrefp) struct resolver *found = TAKE(l->lookup);
+	struct sockaddr_storage addr;
 	size_t n = 0;
 
-	ASSERT(found != NULL);
-	for (a = found; a != NULL; a = a->ai_next) {
+	while (resolver_address(found, n, &addr)) {
 		n++;
 	}
-	n = l->attempts++ % n;
-	for (a = found; n > 0; n--) {
-		a = a->ai_next;
+	if (n > 0 && resolver_address(found, l->attempts++ % n, &addr)) {
+		connect_to(l, (struct sockaddr *)&addr);
+		return;
 	}
-	return a->ai_addr;
+	redis_link_tell(l, TRACE_WARN, "store.unreached", "its name does not resolve");
+	l->retry_ms = uv_now(l->loop) + PAUSE_MOST_MS;
 }
 
-static void on_resolved(uv_getaddrinfo_t *resolve, int status, struct addrinfo *found)
-{
-	struct redis_link *l = resolve->data;
-	bool wanted = !l->closing && !l->moved;
-
-	l->resolves = false;
-	if (status == 0 && wanted) {
-		connect_to(l, next_address(l, found));
-	} else if (wanted) {
-		redis_link_tell(l, TRACE_WARN, "store.unreached", uv_strerror(status));
-		l->retry_ms = uv_now(l->loop) + PAUSE_MOST_MS;
-	}
-	uv_freeaddrinfo(found);
-	settle(l);
-}
-
-/* Resolve l->addr, which is HOST:PORT or [HOST]:PORT, and then connect. */
+/* Look up l->addr, which is HOST:PORT or [HOST]:PORT. Each attempt has a resolver of its own,
+ * because a former address of the name may be that of a former master. */
 static void begin(struct redis_link *l)
 {
-	const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
 	const char *port = NULL;
 
 	(void)listen_split(l->addr, l->host, sizeof l->host, &port); /* it was validated */
 	l->begun_ms = uv_now(l->loop);
-	l->moved = false;
-	l->resolve.data = l;
-	l->resolves = uv_getaddrinfo(l->loop, &l->resolve, on_resolved, l->host, port, &hints) == 0;
+	l->lookup = resolver_new(NULL, 0, l->addr);
+	resolver_start(l->lookup);
 }
 
 /* A server cannot answer a command that is still arriving, so progress of the oldest command is a
@@ -728,12 +714,15 @@ void redis_link_tick(struct redis_link *l)
 	bool waits = l->step == LINK_CONNECTS || l->questions != NULL;
 
 	note_progress(l);
-	if (l->step == LINK_AWAY && !l->resolves && now_ms >= l->retry_ms) {
+	if (l->step == LINK_AWAY && l->lookup == NULL && now_ms >= l->retry_ms) {
 		begin(l);
 	} else if (waits && now_ms > l->heard_ms + SILENCE_MS) {
 		lose(l, l->step == LINK_CONNECTS && l->tls != NULL
 				? "it does not answer: does it speak TLS?"
 				: "it does not answer");
+	}
+	if (l->lookup != NULL && !resolver_is_busy(l->lookup)) {
+		end_lookup(l);
 	}
 }
 
@@ -761,7 +750,7 @@ void redis_link_move(struct redis_link *l, const char *addr)
 {
 	lose(l, "another server is the master now");
 	(void)snprintf(l->addr, sizeof l->addr, "%s", addr); /* fits: the address was validated */
-	l->moved = true;
+	resolver_unref(TAKE(l->lookup));
 	l->replicas.recorded = false;
 	l->retry_ms = 0;
 }
@@ -770,8 +759,6 @@ void redis_link_close(struct redis_link *l)
 {
 	l->closing = true;
 	lose(l, "");
-	if (l->resolves) {
-		(void)uv_cancel((uv_req_t *)&l->resolve); /* otherwise it ends by itself */
-	}
+	resolver_unref(TAKE(l->lookup));
 	settle(l);
 }

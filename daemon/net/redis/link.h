@@ -115,23 +115,21 @@ struct redis_link {
 	/* uv_now(), for each kind of request: the server has refused the last one, and gets the
 	 * next one then; 0: it has not (redis.c). */
 	uint64_t next_ms[REDIS_OP_KINDS_];
-	bool copies;          /* a WAIT for its replicas is pending (redis.c) */
-	uint64_t told_ms;     /* uv_now(): when store.busy was last traced (redis.c) */
-	char said[64];        /* beginning of the text that redis_link_tell() traced last */
-	uint64_t said_ms;     /* uv_now(): when `said` was traced */
-	uint64_t retry_ms;    /* uv_now(): AWAY: when to connect */
-	uint64_t pause_ms;    /* pause before the next attempt */
-	size_t attempts;      /* each attempt takes the next resolved address */
-	uint64_t begun_ms;    /* uv_now(): when the last attempt began */
-	uint64_t heard_ms;    /* uv_now(): last sign of life, or start of waiting for one */
-	uint64_t sent_bytes;  /* given to libuv, on all connections */
-	uint64_t acked_bytes; /* of these: no longer in any queue at the last tick */
-	uv_getaddrinfo_t resolve;
+	bool copies;             /* a WAIT for its replicas is pending (redis.c) */
+	uint64_t told_ms;        /* uv_now(): when store.busy was last traced (redis.c) */
+	char said[64];           /* beginning of the text that redis_link_tell() traced last */
+	uint64_t said_ms;        /* uv_now(): when `said` was traced */
+	uint64_t retry_ms;       /* uv_now(): AWAY: when to connect */
+	uint64_t pause_ms;       /* pause before the next attempt */
+	size_t attempts;         /* each attempt takes the next resolved address */
+	uint64_t begun_ms;       /* uv_now(): when the last attempt began */
+	uint64_t heard_ms;       /* uv_now(): last sign of life, or start of waiting for one */
+	uint64_t sent_bytes;     /* given to libuv, on all connections */
+	uint64_t acked_bytes;    /* of these: no longer in any queue at the last tick */
+	struct resolver *lookup; /* one reference; AWAY: of this attempt; NULL: none has begun */
 	uv_connect_t connect;
 	uv_tcp_t tcp;
 	uv_write_t write;
-	bool resolves;
-	bool moved; /* `addr` is not the one that is being resolved */
 	bool writes;
 	struct wire_buf plain;            /* with TLS: commands that are not encrypted yet */
 	struct wire_buf out;              /* to be written next */
