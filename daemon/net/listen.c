@@ -14,6 +14,7 @@
 
 #include "common/files.h"
 #include "common/format.h"
+#include "include/coordfs/clock.h"
 #include "include/coordfs/ranges.h"
 #include "include/coordfs/util.h"
 #include "core/raft/raft.h"
@@ -24,7 +25,7 @@
 
 #define LISTEN_BACKLOG 4096 /* Linux's default limit: all clients of a dead server dial at once */
 /* Shorter than systemd's default start timeout of 90 s. */
-#define NAMES_WAIT_S 60
+#define NAMES_WAIT_MS 60000
 
 /* The port between nodes, the HTTP API's port and its Unix socket. */
 #define SOCKETS_MAX 4
@@ -161,13 +162,14 @@ int listen_at(const struct sockaddr *addr, socklen_t len)
 static int resolve(const char *host, const char *port, struct addrinfo **ret_list)
 {
 	const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE};
+	const uint64_t until_ms = clock_boot_ms() + NAMES_WAIT_MS;
 	int rc = getaddrinfo(host, port, &hints, ret_list);
 
 	if (rc == EAI_AGAIN) {
 		(void)fprintf(
 			stderr, "coordd: cannot find the address of %s yet: trying again\n", host);
 	}
-	for (int i = 0; rc == EAI_AGAIN && i < NAMES_WAIT_S; i++) {
+	while (rc == EAI_AGAIN && clock_boot_ms() < until_ms) {
 		(void)sleep(1);
 		rc = getaddrinfo(host, port, &hints, ret_list);
 	}
@@ -242,6 +244,11 @@ static bool has_own(const struct addrinfo *list, int family)
 	return false;
 }
 
+static int check_families(const struct addrinfo *list)
+{
+	return has_own(list, AF_INET) && has_own(list, AF_INET6) ? LISTEN_ONE_FAMILY : 0;
+}
+
 /* Returns where the predecessor has listened with the port of `addr`; NULL: nowhere. */
 static const char *inherited_at_port(const char *addr)
 {
@@ -255,6 +262,11 @@ static const char *inherited_at_port(const char *addr)
 		}
 	}
 	return NULL;
+}
+
+bool listen_inherits_port(const char *addr)
+{
+	return inherited_at_port(addr) != NULL;
 }
 
 /* NULL: this machine has none of the addresses. */
@@ -295,14 +307,21 @@ static void choose_all(const char *addr, char *ret_addr, size_t size)
 		ret_addr, size, "%s%s", addr[0] == '[' ? "[::]" : "0.0.0.0", strrchr(addr, ':'));
 }
 
+/* The result borrows `ip`. */
+static struct addrinfo info_of(struct sockaddr_storage *ip)
+{
+	return (struct addrinfo){.ai_family = ip->ss_family,
+		.ai_addr = (struct sockaddr *)ip,
+		.ai_addrlen = ip->ss_family == AF_INET6 ? sizeof(struct sockaddr_in6)
+							: sizeof(struct sockaddr_in)};
+}
+
 bool listen_choose_found(
 	const char *addr, const struct sockaddr_storage *found, char *ret_addr, size_t size)
 {
 	struct sockaddr_storage ip = *found;
 	const bool is_ipv6 = ip.ss_family == AF_INET6;
-	const struct addrinfo a = {.ai_family = ip.ss_family,
-		.ai_addr = (struct sockaddr *)&ip,
-		.ai_addrlen = is_ipv6 ? sizeof(struct sockaddr_in6) : sizeof(struct sockaddr_in)};
+	const struct addrinfo a = info_of(&ip);
 	char host[RAFT_ADDR_MAX];
 
 	if (!is_own(&a) || !is_meant(addr, &a) ||
@@ -313,6 +332,22 @@ bool listen_choose_found(
 	}
 	(void)snprintf(ret_addr, size, is_ipv6 ? "[%s]%s" : "%s%s", host, strrchr(addr, ':'));
 	return true;
+}
+
+int listen_choose_among(const char *addr, struct listen_found *found, char *ret_addr, size_t size)
+{
+	struct addrinfo list[ARRAY_SIZE(found->at)];
+	const struct addrinfo *own;
+
+	ASSERT(found->n > 0);
+	for (size_t i = 0; i < found->n; i++) {
+		list[i] = info_of(&found->at[i]);
+		list[i].ai_next = i + 1 < found->n ? &list[i + 1] : NULL;
+	}
+	own = first_own(list);
+	/* Both results are a choice. */
+	(void)listen_choose_found(addr, &found->at[own != NULL ? own - list : 0], ret_addr, size);
+	return check_families(list);
 }
 
 static int choose(
@@ -339,7 +374,7 @@ static int choose(
 	} else {
 		choose_all(addr, ret_addr, size);
 	}
-	rc = has_own(list, AF_INET) && has_own(list, AF_INET6) ? LISTEN_ONE_FAMILY : 0;
+	rc = check_families(list);
 	freeaddrinfo(list);
 	return rc;
 }

@@ -29,9 +29,15 @@ int listen_choose_given(const char *addr, char *ret_addr, size_t size, char *err
  * chosen; false: all addresses are, unless a further one is. */
 bool listen_choose_found(
 	const char *addr, const struct sockaddr_storage *found, char *ret_addr, size_t size);
+struct listen_found {
+	struct sockaddr_storage at[96]; /* as many as a lookup gives (lookup.h) */
+	size_t n;
+};
+/* As listen_choose(), but without a lookup: `found` has all addresses of `addr`, at least one. */
+int listen_choose_among(const char *addr, struct listen_found *found, char *ret_addr, size_t size);
 /* Does listen_choose() lead to an address that other machines cannot reach? */
 bool listen_is_local(const char *addr);
-/* At start-up: block until the address resolves, for a minute at most. */
+/* At start-up: block until the address resolves, or a lookup fails after a minute. */
 void listen_await_name(const char *addr);
 int listen_at(const struct sockaddr *addr, socklen_t len);
 
@@ -40,6 +46,8 @@ int listen_at(const struct sockaddr *addr, socklen_t len);
 /* Returns the socket on which the former process has listened at `at`, the address or path as
  * given. -ENOENT: there is none. */
 int listen_inherited(const char *at);
+/* Has the former process passed on a socket with the port of `addr`? */
+bool listen_inherits_port(const char *addr);
 /* This process listens there: listen_each() passes it on. listen_open() does both by itself. */
 void listen_note(const char *at, int fd);
 /* This socket is about to be closed. */

@@ -22,6 +22,7 @@
 #include "include/coordfs/settings.h"
 #include "include/coordfs/util.h"
 #include "daemon/server/digests.h"
+#include "daemon/net/channel/resolver.h"
 #include "daemon/net/clients/clients.h"
 #include "daemon/net/clients/uplink.h"
 #include "daemon/net/http_json.h"
@@ -526,20 +527,39 @@ static const struct raft_server *find_self(const struct server *s, const struct 
 }
 
 #define LISTEN_LATER (LISTEN_ONE_FAMILY + 1)
+/* Arbitrary: enough for a name server that works, and a small part of a TTL. */
+#define OWN_NAME_WAIT_MS 200
 
-/* A member whose name is gone must still start, so that it can be given another address. It gets
- * no port until then: the name may have stood for a loopback or private address. */
-static int choose_listen(struct server *s, const char *addr, char *err, size_t err_size)
+/* Gets no address unless a lookup finds some in time. */
+static void await_own_name(struct resolver *r, struct listen_found *found)
 {
-	const int rc = listen_choose(addr, s->listen, sizeof s->listen, err, err_size);
+	const uint64_t until_ms = clock_boot_ms() + OWN_NAME_WAIT_MS;
 
-	if (rc != -EADDRNOTAVAIL || raft_last_index(node_raft(s->node)) == 0) {
-		return rc;
+	while (resolver_is_busy(r) && clock_boot_ms() < until_ms) {
+		uv_sleep(1);
 	}
-	TRACE(&s->o.trace, TRACE_WARN, "node.unknown_name", "addr=%s text=\"%s\"", addr,
-		"this name does not resolve, so the port for other nodes stays closed until it "
-		"does");
-	return LISTEN_LATER;
+	found->n = 0;
+	while (!resolver_is_inherited(r) && found->n < ARRAY_SIZE(found->at) &&
+		resolver_address(r, found->n, &found->at[found->n])) {
+		found->n++;
+	}
+}
+
+/* A node that has run before must start without the name server: its programs may hold locks, or it
+ * may need another address. Its port then opens later (own_address.c). */
+static int choose_listen(
+	struct server *s, const char *addr, struct resolver *r, char *err, size_t err_size)
+{
+	struct listen_found found;
+
+	if (raft_last_index(node_raft(s->node)) == 0 || listen_inherits_port(addr)) {
+		return listen_choose(addr, s->listen, sizeof s->listen, err, err_size);
+	}
+	await_own_name(r, &found);
+	if (found.n == 0) {
+		return LISTEN_LATER;
+	}
+	return listen_choose_among(addr, &found, s->listen, sizeof s->listen);
 }
 
 static int open_peers(struct server *s, char *err, size_t err_size)
@@ -570,6 +590,7 @@ static int open_peers(struct server *s, char *err, size_t err_size)
 		.names = s->o.http_names,
 		.trace = s->o.trace,
 	};
+	CLEANUP(resolver_unrefp) struct resolver *own_name = NULL;
 	int rc = 0;
 
 	if (s->o.listen != NULL && addr != NULL && strcmp(s->o.listen, addr) == 0) {
@@ -577,7 +598,9 @@ static int open_peers(struct server *s, char *err, size_t err_size)
 	} else if (s->o.listen != NULL) {
 		(void)snprintf(s->listen, sizeof s->listen, "%s", s->o.listen);
 	} else if (addr != NULL) {
-		rc = choose_listen(s, addr, err, err_size);
+		own_name = resolver_new(s->o.dir, s->identity.id, addr);
+		resolver_start(own_name);
+		rc = choose_listen(s, addr, own_name, err, err_size);
 	}
 	if (rc < 0) {
 		return rc;
@@ -590,15 +613,15 @@ static int open_peers(struct server *s, char *err, size_t err_size)
 	if (rc == LISTEN_LATER) {
 		o.listen = NULL;
 		(void)snprintf(s->listen, sizeof s->listen, "none");
-	} else if (!identity_addr_valid(s->listen)) {
+	} else if (own_name == NULL && !identity_addr_valid(s->listen)) {
 		return fail_with(-EINVAL, err, err_size, "--listen is not HOST:PORT");
 	}
 	memcpy(o.uuid, s->identity.uuid, sizeof o.uuid);
 	server_open_clients(s);
 	o.clients = s->clients;
 	rc = peers_open(s->loop, &o, &events, &s->peers, err, err_size);
-	if (rc == 0 && s->o.listen == NULL && addr != NULL) {
-		peers_follow_address(s->peers, addr);
+	if (rc == 0 && own_name != NULL) {
+		peers_follow_address(s->peers, addr, own_name);
 	}
 	if (rc == 0) {
 		store_authority(s);

@@ -92,9 +92,12 @@ struct httpd_tls peers_tls(const struct peers *p);
 /* The certificate by which browsers recognise the nodes. Borrowed likewise. */
 const char *peers_browser_authority(const struct peers *p);
 
+struct resolver;
+
 /* Keep the port at this node's address: `addr`, until peers_set() gives another one. If
- * peers_open() had no `listen`, the port opens once the address resolves. */
-void peers_follow_address(struct peers *p, const char *addr);
+ * peers_open() had no `listen`, the port opens once `r`, the started resolver of `addr`, has an
+ * address. */
+void peers_follow_address(struct peers *p, const char *addr, struct resolver *r);
 
 /* Keep channels to these servers, except this node. Frames to others are dropped. A new address
  * alone ends no channel: see moved.c. */

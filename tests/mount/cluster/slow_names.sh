@@ -69,4 +69,54 @@ a_node_keeps_its_locks_without_the_name_server() {
 	logs_are_clean
 }
 
-run_cases a_node_keeps_its_locks_without_the_name_server
+start_alone() { # [OPTION...]
+	"$COORDFS_COORDD" --dir "$work/alone" --secret-file "$work/secret" --id 1 --peers 1=alone.test:7304 --http off "$@" 2>"$work/alone.log" &
+	process[alone]=$!
+	wait_until 20 "$BUILD/coordctl" --socket "$work/alone/http.sock" put started yes
+}
+
+stop_alone() {
+	kill "${process[alone]}"
+	wait "${process[alone]}"
+}
+
+listens_at() { [ "$(ss -Hltn 'sport = :7304' | awk '{ print $4 }')" = "$1" ]; } # ADDRESS
+
+start_names() {
+	echo 0 >"$work/delay"
+	rm -f "$work/listens"
+	python3 "$SOURCE/tests/mount/cluster/name_server.py" "$work" &
+	process[names]=$!
+	wait_until 10 [ -e "$work/listens" ]
+}
+
+# With these options, a lookup that gets no answer takes 150 s.
+neither_a_start_nor_a_stop_waits_for_the_name_server() {
+	start_names
+	start_alone
+	wait_until 20 [ -e "$work/alone/address.1" ]
+	stop_alone
+	echo 1000 >"$work/delay"
+	RES_OPTIONS="timeout:30 attempts:5" start_alone --store redis://redis.test:7305
+	wait_until 20 listens_at 127.0.0.1:7304
+	within 5000 stop_alone
+}
+
+the_port_leaves_the_former_address_when_the_name_resolves() {
+	start_names
+	start_alone
+	wait_until 20 [ -e "$work/alone/address.1" ]
+	stop_alone
+	drop names
+	printf 'alone.test:7304 127.0.0.2' >"$work/alone/address.1"
+	start_alone
+	wait_until 20 listens_at 127.0.0.2:7304
+	start_names
+	wait_until 20 listens_at 127.0.0.1:7304
+	stop_alone
+}
+
+run_cases \
+	a_node_keeps_its_locks_without_the_name_server \
+	neither_a_start_nor_a_stop_waits_for_the_name_server \
+	the_port_leaves_the_former_address_when_the_name_resolves
