@@ -74,6 +74,55 @@ static void read_all(struct process_list *list)
 	(void)closedir(proc); /* only read from */
 }
 
+/* --- lists of children ----------------------------------------------------------------- */
+
+static struct children read_children(const char *path)
+{
+	FILE *file = fopen(path, "re");
+	struct children c = {0};
+	pid_t child;
+
+	if (file == NULL) {
+		return c;
+	}
+	while (fscanf(file, "%d", &child) == 1) {
+		GROW(c.pids, c.room, c.n + 1);
+		c.pids[c.n++] = child;
+	}
+	(void)fclose(file); /* only read from */
+	return c;
+}
+
+/* Returns `c->n` if the list lacks `pid`. */
+static size_t index_of(const struct children *c, pid_t pid)
+{
+	size_t i = 0;
+
+	while (i < c->n && c->pids[i] != pid) {
+		i++;
+	}
+	return i;
+}
+
+void children_init(struct children *c)
+{
+	*c = read_children("/proc/thread-self/children");
+}
+
+void children_forget(struct children *c, pid_t pid)
+{
+	const size_t i = index_of(c, pid);
+
+	if (i < c->n) {
+		c->pids[i] = c->pids[--c->n];
+	}
+}
+
+void children_fini(struct children *c)
+{
+	free(c->pids);
+}
+
 /* --- hidden processes ------------------------------------------------------------------ */
 
 /* With hidepid, /proc hides a process of the same user that is not dumpable, such as ssh-agent. But
@@ -100,22 +149,18 @@ static bool read_hidden(pid_t child, struct proc_stat *ret_process)
 
 static size_t take_hidden_of_thread(struct process_list *list, size_t found, const char *path)
 {
-	FILE *children = fopen(path, "re");
+	struct children children = read_children(path);
 	struct proc_stat p;
-	pid_t child;
 
-	if (children == NULL) {
-		return found;
-	}
-	while (fscanf(children, "%d", &child) == 1) {
-		if (read_hidden(child, &p)) {
+	for (size_t i = 0; i < children.n; i++) {
+		if (read_hidden(children.pids[i], &p)) {
 			GROW(list->all, list->room, list->n + 1);
 			list->all[list->n] = p;
 			list->all[list->n++] = list->all[found];
 			list->all[found++] = p;
 		}
 	}
-	(void)fclose(children); /* only read from */
+	children_fini(&children);
 	return found;
 }
 
@@ -172,6 +217,9 @@ static size_t take_children(
 
 static bool is_meant(const struct proc_stat *p, const struct descendants *which)
 {
+	if (is_hidden(p) && index_of(&which->older, (pid_t)p->task.pid) < which->older.n) {
+		return false;
+	}
 	return (which->except_group == 0 || (pid_t)p->group != which->except_group) &&
 	       (which->ignoring == 0 || (p->ignored >> (which->ignoring - 1) & 1) != 0);
 }

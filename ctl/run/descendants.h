@@ -21,9 +21,23 @@ struct process_id {
 
 struct process_id process_self(void);
 
+/* The children of one moment. /proc tells no start time of a process that hidepid hides, so only
+ * this list shows that such a child is older than that moment. */
+struct children {
+	pid_t *pids; /* owned */
+	size_t n, room;
+};
+
+/* List the children of the calling thread. */
+void children_init(struct children *c);
+/* Call this for each reaped child, because another process may get its number. */
+void children_forget(struct children *c, pid_t pid);
+void children_fini(struct children *c);
+
 /* Which descendants are meant; all of them if it is zeroed. */
 struct descendants {
 	struct process_id since; /* leave out older children, and everything below them */
+	struct children older;   /* borrowed: the hidden children to leave out */
 	pid_t except_group;      /* leave out this process group, as /proc numbers it */
 	int ignoring;            /* only those that ignore this signal */
 };

@@ -47,7 +47,8 @@ struct keeper_setup {
 	struct keeper_report *report;
 	struct cgroup cgroup; /* of all commands of this keeper */
 	struct keeper_job job;
-	int signals; /* from signals_open() */
+	struct children older; /* of coordctl, from before the command */
+	int signals;           /* from signals_open() */
 	/* A socket between the two. A packet of one byte is KEEPER_LINK_DONE, or the number of a
 	 * signal: one that coordctl has got, or one that has stopped the command. A longer packet
 	 * is the next job. The keeper sees the socket's end when coordctl is killed. */

@@ -64,14 +64,17 @@ void run_export_input(const char *name, size_t len)
 
 /* Reap all children: as PID 1, and as a subreaper, coordctl has more than the keeper. Returns
  * whether the keeper has ended. */
-static bool reap(const struct run *run, pid_t keeper)
+static bool reap(struct keeper_setup *s, pid_t keeper)
 {
-	struct witness *witness = run->series != NULL ? run->series->witness : NULL;
+	struct witness *witness = s->run->series != NULL ? s->run->series->witness : NULL;
 	bool ended = false;
 	int status;
 	pid_t pid;
 
 	while ((pid = waitpid(-1, &status, WNOHANG | WUNTRACED)) > 0) {
+		if (!WIFSTOPPED(status)) {
+			children_forget(&s->older, pid);
+		}
 		if (pid == keeper && WIFSTOPPED(status)) {
 			(void)kill(keeper, SIGCONT); /* the command must not run without it */
 		} else if (pid == keeper) {
@@ -116,7 +119,7 @@ static int attend(struct keeper_setup *s, pid_t keeper)
 	uint64_t advice_ms = 0; /* when to advise --forward-hup; 0: not at all */
 	int stop_signal = 0;
 
-	while (!reap(s->run, keeper)) {
+	while (!reap(s, keeper)) {
 		unsigned char byte;
 
 		if (advice_ms != 0 && ctl_left_ms(advice_ms) == 0) {
@@ -162,25 +165,25 @@ static void settle_here(const struct run *run, struct run_end *end)
 
 /* The keeper was killed, and its children are ours now. Nobody renews the lease any more, so there
  * is no time for SIGTERM. */
-static void kill_orphans(const struct keeper_setup *s)
+static void kill_orphans(struct keeper_setup *s)
 {
-	const struct descendants orphans = {.since = s->report->keeper};
 	size_t left;
 
 	(void)kill(-s->report->command.group, SIGKILL);
 	cgroup_kill(&s->cgroup);
 	do {
-		struct process_list *list = descendants_find(&orphans);
+		struct process_list *list = descendants_find(
+			&(struct descendants){.since = s->report->keeper, .older = s->older});
 
 		left = descendants_count(list);
 		descendants_signal(list, SIGKILL);
 		descendants_free(list);
 		(void)poll(NULL, 0, KILL_AGAIN_MS);
-		(void)reap(s->run, 0);
+		(void)reap(s, 0);
 	} while (left > 0);
 }
 
-static void stand_in(const struct keeper_setup *s)
+static void stand_in(struct keeper_setup *s)
 {
 	struct keeper_report *report = s->report;
 
@@ -253,6 +256,7 @@ static struct run_end run_with_keeper(struct keeper_setup *s, struct run_series 
 	s->report = series->report;
 	s->link = series->link;
 	s->cgroup = series->cgroup;
+	children_init(&s->older);
 	if (series->report != NULL && !series_hand_over(s)) {
 		forget_keeper(series);
 	}
@@ -263,6 +267,7 @@ static struct run_end run_with_keeper(struct keeper_setup *s, struct run_series 
 	if (s->report->progress < KEEPER_WAITS) {
 		stand_in(s);
 	}
+	children_fini(&s->older);
 	end = s->report->command.end;
 	if (end.left_processes) {
 		advise_exec(end.status - 128);
