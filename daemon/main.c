@@ -16,6 +16,7 @@
 #include <unistd.h>
 #include <uv.h>
 
+#include "common/files.h"
 #include "common/format.h"
 #include "common/guesses.h"
 #include "include/coordfs/problem.h"
@@ -580,14 +581,17 @@ static void start_fs(struct daemon *d)
 		o.protect && mount_record_store(d->options.server.dir, o.mountpoint, &o.trace);
 }
 
-/* A failure is only logged: on a full disk, the log has space in reserve, and the cluster needs
+/* Writes over the predecessor's pid, so that no reader finds the file empty during a takeover.
+ *
+ * A failure is only logged: on a full disk, the log has space in reserve, and the cluster needs
  * this node. */
 static void write_pid(const struct daemon *d)
 {
 	const char *path = PATH_IN(d->options.server.dir, PID_FILE);
-	FILE *f = fopen(path, "we");
+	CLEANUP(closep) int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0666);
+	const int len = fd >= 0 ? dprintf(fd, "%ld\n", (long)getpid()) : -1;
 
-	if (f == NULL || fprintf(f, "%ld\n", (long)getpid()) < 0 || fclose(f) != 0) {
+	if (len < 0 || ftruncate(fd, len) < 0) {
 		TRACE(&d->options.server.trace, TRACE_WARN, "pid.not_written",
 			"file=%s error=\"%s\"", path, strerror(errno));
 		(void)unlink(path); /* remove an empty file */
