@@ -2,11 +2,11 @@
  * notifier.h - tells the kernel to drop what it keeps of an inode, and sets the inode's size.
  *
  * That call returns when no page of the inode is locked, and a page is locked while the kernel
- * waits for its bytes from us: so it cannot be made from the loop. No signal ends that wait,
- * so a thread in it would keep a killed coordd from ending, and the successor that could answer
- * from starting. So a process makes the call. It touches nothing but its list of jobs, the
- * session's descriptor and the mount point. If either coordd or that process is killed, so is the
- * other.
+ * waits for its bytes from us: so it cannot be made from the loop. On most kernels no signal
+ * ends that wait, so a thread in it would keep a killed coordd from ending, and the successor that
+ * could answer from starting. So a process makes the call. It touches nothing but its list of jobs,
+ * the session's descriptor and the mount point. If either coordd or that process is killed, so is
+ * the other.
  */
 #ifndef COORDFS_FS_BASE_NOTIFIER_H
 #define COORDFS_FS_BASE_NOTIFIER_H

@@ -109,6 +109,14 @@ make_stuck() { # NAME
 	wait_until 5 waits_in_notification "$notifier"
 }
 
+# keep_from_ending PID: sets $tracer to a process that keeps it from ending after a kill, with its files open.
+keep_from_ending() {
+	: >"$work/tracer"
+	python3 "$HELPER" keep "$1" >"$work/tracer" &
+	tracer=$!
+	wait_until 10 told tracer ready
+}
+
 all_go_on() { # NAME
 	wait_until 20 is_gone "$notifier"
 	wait_until 20 is_gone "$reader"
@@ -127,25 +135,32 @@ the_successor_answers_the_read_that_the_notifier_waits_for() {
 	all_go_on taken
 }
 
+# Some kernels let SIGKILL end the notifier's wait. So a tracer keeps the notifier, here and in the next case.
 a_successor_that_mounts_anew_aborts_the_old_mount() {
 	start --lost-signal none --ttl $((3 + SLOW))s
 	make_stuck anew
+	keep_from_ending "$notifier"
 	kill -KILL "$pid"
 	wait_until 5 is_gone "$pid"
 	mount -t fusectl none /sys/fs/fuse/connections
 	start --lost-signal none
 	umount /sys/fs/fuse/connections
 	grep 'fs.stuck.*was aborted' "$dir/coordd.log" # coordd writes that before it opens its session
+	wait_until 20 is_gone "$reader"
+	kill "$tracer"
 	all_go_on anew
 }
 
 without_a_successor_calls_fail_at_the_end_of_the_lease() {
 	start --ttl $((3 + SLOW))s
 	make_stuck left
+	keep_from_ending "$notifier"
 	kill -KILL "$pid"
-	wait_until 20 is_gone "$notifier"
+	wait_until 20 is_gone "$reader"
 	expect_status 1 stat -f "$tree" 2>"$work/said"
 	grep 'not connected' "$work/said"
+	kill "$tracer"
+	wait_until 20 is_gone "$notifier"
 	start
 	all_go_on left
 }
@@ -228,13 +243,9 @@ a_stop_during_a_takeover_aborts_nothing() {
 
 # A tracer keeps the old notifier from ending. It stands for one that is about to store a byte of the old value.
 no_value_changes_hands_before_the_old_notifier_has_ended() {
-	local tracer
 	start --supervise
 	with_reader late
-	: >"$work/tracer"
-	python3 "$HELPER" keep "$notifier" >"$work/tracer" &
-	tracer=$!
-	wait_until 10 told tracer ready
+	keep_from_ending "$notifier"
 	kill -KILL "$pid"
 	wait_until 20 is_replaced "$pid"
 	write late new &
@@ -247,14 +258,11 @@ no_value_changes_hands_before_the_old_notifier_has_ended() {
 
 # A tracer keeps a thread from ending. It stands for one whose write waits for the disk.
 no_successor_has_the_directory_before_the_last_thread_has_ended() {
-	local tracer threads
+	local threads
 	start --supervise
 	pid=$(node_pid c)
 	threads=("/proc/$pid/task/"*)
-	: >"$work/tracer"
-	python3 "$HELPER" keep "${threads[-1]##*/}" >"$work/tracer" &
-	tracer=$!
-	wait_until 10 told tracer ready
+	keep_from_ending "${threads[-1]##*/}"
 	kill -KILL "$pid"
 	wait_until 5 is_in_state "${threads[-1]##*/}" t
 	expect_status 1 "$COORDFS_COORDD" --dir "$dir" --connect "$servers" --mount "$tree" 2>"$work/said"
