@@ -71,8 +71,9 @@ static void answer_done(const struct api_commit *c)
 	size_t write = 0;
 
 	json_open(&j, "versions", '[');
-	for (const struct commit_entry *e = c->body.entries;
-		e < c->body.entries + c->body.n_entries; e++) {
+	for (size_t i = 0; i < c->body.n_entries; i++) {
+		const struct commit_entry *e = &c->body.entries[i];
+
 		if (e->kind == ENTRY_WRITE && e->write.type != CORE_COMMIT_DIRECTORY) {
 			add_version(&j, e->write.key, core_commit_version(c->commit, write));
 			json_close(&j, '}');
@@ -311,8 +312,9 @@ static void take_part(struct api_commit *c)
 	if (c->commit == NULL) {
 		begin(c);
 	}
-	for (const struct commit_entry *e = c->body.entries;
-		e < c->body.entries + c->body.n_entries; e++) {
+	for (size_t i = 0; i < c->body.n_entries; i++) {
+		const struct commit_entry *e = &c->body.entries[i];
+
 		if (e->kind == ENTRY_IF) {
 			core_commit_require(c->commit, &e->condition);
 		} else if (e->kind == ENTRY_WRITE) {

@@ -78,7 +78,9 @@ static uint32_t nearest_mode(const struct tree *t, const char *key)
  */
 static void keep_setgid(struct tree *wanted, const struct tree *present)
 {
-	for (struct tree_entry *e = wanted->entries; e < wanted->entries + wanted->n; e++) {
+	for (size_t i = 0; i < wanted->n; i++) {
+		struct tree_entry *e = &wanted->entries[i];
+
 		if (e->type == TREE_DIRECTORY) {
 			e->mode |= nearest_mode(present, e->key) & S_ISGID;
 		}
@@ -249,8 +251,9 @@ static bool give_up_privileges(struct apply *a, const struct answer *refusal)
 {
 	bool has_given_up = false;
 
-	for (const struct plan_change *c = a->plan.changes; c < a->plan.changes + a->plan.n_changes;
-		c++) {
+	for (size_t i = 0; i < a->plan.n_changes; i++) {
+		const struct plan_change *c = &a->plan.changes[i];
+
 		if (c->sets_owner) {
 			a->rules.owners = false;
 			a->lacks_owners = a->lacks_owners || needs_owner(a, c, refusal->node != 0);
@@ -298,7 +301,8 @@ static const char *const deeds[] = {[PLAN_CREATES] = "created",
 
 static void print_lines(const struct plan *p)
 {
-	for (const struct plan_change *c = p->changes; c < p->changes + p->n_changes; c++) {
+	for (size_t i = 0; i < p->n_changes; i++) {
+		const struct plan_change *c = &p->changes[i];
 		const struct tree_entry *e = plan_subject(c);
 		CLEANUP(freep)
 		char *shown = table_text(
@@ -312,7 +316,8 @@ static void print_lines(const struct plan *p)
 static void print_json(const struct plan *p, const char *before)
 {
 	(void)fputs("{\"changes\":[", stdout);
-	for (const struct plan_change *c = p->changes; c < p->changes + p->n_changes; c++) {
+	for (size_t i = 0; i < p->n_changes; i++) {
+		const struct plan_change *c = &p->changes[i];
 		CLEANUP(freep) char *key = table_text(plan_subject(c)->key, false);
 
 		(void)printf("%s{\"key\":%s,\"change\":\"%s\",\"type\":\"%s\"}",

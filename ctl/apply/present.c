@@ -46,7 +46,9 @@ static void add_row(struct tree *t, const char *dir, const cJSON *row)
 /* End the process if the mode of the directory keeps even its owner out. */
 static void explain_closed(const struct tree *t, const char *dir)
 {
-	for (const struct tree_entry *e = t->entries; e < t->entries + t->n; e++) {
+	for (size_t i = 0; i < t->n; i++) {
+		const struct tree_entry *e = &t->entries[i];
+
 		if (strcmp(e->key, dir) == 0 && (~e->mode & (S_IRUSR | S_IXUSR)) != 0) {
 			remote_fail(dir,
 				"the mode of this directory keeps even its owner out, so it cannot "
