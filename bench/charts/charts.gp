@@ -43,7 +43,7 @@ pushes(p) = sprintf("push-leader queue_1p_put_%s,push-owner queue_1p_put_%s,push
 eval draw(calls(pushes("p50"), pushes("p99"), BLUE, ""))
 
 eval panel("messages per second, one queue")
-eval doubling("producers, and as many consumers", 64)
+eval doubling("producers, and as many consumers", 256)
 eval thousands
 eval draw(line("coordfs queue_#p_rate", BLUE, "coordfs") . line("redis queue_#p_rate", GREEN, "Redis, durable") \
 	. line("redis-everysec queue_#p_rate", LIME, "Redis, not durable"))

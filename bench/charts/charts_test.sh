@@ -53,14 +53,14 @@ while read -r picture; do
 	! grep -q -E 'rgb\( *1, *2, *3\)' "$work/$picture" || fail "$picture has text that dark pages do not show"
 done < <(grep -o 'pictures/[a-z-]*\.svg' "$work/reference/choosing.md")
 shapes 0 # if new figures miss a shape, then its caption has to change with them
-! grep '^left out' "$work/shapes" || fail "the figures lack what a caption speaks of: measure with Redis, etcd and NATS"
+! grep '^left out' "$work/shapes" || fail "the figures lack what a caption speaks of: measure with Redis, Valkey, etcd and NATS"
 
 awk '$1 == "nodes-7" && $2 == "lock_1c_p50" { $3 *= 10 } 1' "$docs/pictures/figures.txt" >"$work/pictures/figures.txt"
 shapes 1
 [ "$(grep ^MISSED "$work/shapes" | cut -d: -f1)" = 'MISSED   more nodes do not slow one client' ] ||
 	fail "a slow lock at seven nodes is not named: $(cat "$work/shapes")"
 
-grep -v -E '^(coordfs/|redis|etcd|nats)' "$docs/pictures/figures.txt" >"$work/pictures/figures.txt"
+grep -v -E '^(coordfs/|redis|valkey|etcd|nats)' "$docs/pictures/figures.txt" >"$work/pictures/figures.txt"
 draw
 ! grep -q Redis "$work/pictures/queues.svg" || fail "a chart names a system that was not measured"
 shapes 0

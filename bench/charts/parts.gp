@@ -20,7 +20,7 @@ points(names) = "< " . selection(names)
 measured(names) = strlen(system(selection(names))) > 0
 
 # Numbers as text, with three digits as in the table: 12345 becomes 12,300.
-rounded(v) = int(sprintf("%.0f", real(sprintf("%.3g", v))))
+rounded(v) = int(sprintf("%.0f", real(sprintf("%.2e", v)))) # gnuplot 5.4 cannot read the 2e+03 of %g
 count(v) = rounded(v) >= 1e6 ? sprintf("%.1f million", v / 1e6) : rounded(v) >= 1e3 ? sprintf("%d,%03d", rounded(v) / 1000, rounded(v) % 1000) : sprintf("%d", rounded(v))
 duration(us) = us >= 1e3 ? sprintf("%.1f ms", us / 1e3) : us >= 10 ? sprintf("%.0f us", us) : sprintf("%.1f us", us)
 
@@ -73,7 +73,7 @@ times(least, most) = sprintf("set logscale y; set yrange [*<%g:%g<*]; ", least, 
 rates(least, most) = sprintf("set logscale y; set yrange [*<%g:%g<*]; ", least, most) . "set ytics ('10' 10, '100' 100, '1,000' 1e3, '10,000' 1e4, '100,000' 1e5, '1 million' 1e6, '10 million' 1e7)"
 from_zero(format) = sprintf("set yrange [0:*]; set offsets 0, 0, graph 0.08, 0; set format y '%s'", format)
 thousands = from_zero("%.0s%c")
-doubling(label, most) = sprintf("set xlabel '%s'; set logscale x; set xtics (1, 2, 4, 8, 16, 32, 64); set xrange [0.85:%g]", label, most * 1.18)
+doubling(label, most) = sprintf("set xlabel '%s'; set logscale x; set xtics (1, 4, 16, 64, 256); set xrange [0.85:%g]", label, most * 1.18)
 nodes(least) = sprintf("set xlabel 'nodes'; set xtics (1, 3, 5, 7); set xrange [%g:7.9]", least - 0.9)
 # Places 0, 1, 2 ... for a list of figures.
 places(n, tics) = sprintf("set xrange [-0.6:%g]; set xtics scale 0 font ',12' (%s)", n - 0.4, tics)

@@ -57,6 +57,8 @@ SHAPES = [
           "coordfs queue_{}p_rate", "coordfs queue_1p_rate", 1.5, inf, "4 16 64"),
     Shape("messages are about as many as in durable Redis",
           "coordfs queue_{}p_rate", "redis queue_{}p_rate", 0.4, 1.6, "1 4 16 64"),
+    Shape("messages are more than in Valkey with as many synced copies",
+          "coordfs queue_{}p_rate", "valkey queue_{}p_rate", 1, inf, "1 16 256"),
     Shape("messages are more than in NATS",
           "coordfs queue_{}p_rate", "nats queue_{}p_rate", 1, inf, "1 16"),
     Shape("few producers: Redis is several times faster if it need not be durable",

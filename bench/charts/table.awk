@@ -24,8 +24,13 @@ function cell(name) {
 # `ours` is the metric of coordfs, and `theirs` that of the other systems, if it has another name.
 function row(title, ours, theirs) {
 	theirs = theirs == "" ? ours : theirs
-	printf "| %s | %s | %s | %s | %s | %s |\n", title, cell("coordfs " ours), cell("etcd " theirs), cell("nats " theirs),
-		cell("redis " theirs), cell("redis-everysec " theirs)
+	printf "| %s | %s | %s | %s | %s |\n", title, cell("coordfs " ours), cell("etcd " theirs), cell("redis " theirs),
+		cell("redis-everysec " theirs)
+}
+
+function job_row(title, metric) {
+	printf "| %s | %s | %s | %s | %s | %s |\n", title, cell("coordfs " metric), cell("valkey " metric), cell("nats " metric),
+		cell("redis " metric), cell("redis-everysec " metric)
 }
 
 # Rounds to two digits, without an exponent.
@@ -38,8 +43,8 @@ function ratio(name) {
 }
 
 function ratio_row(title, metric) {
-	printf "| %s | %s | %s | %s | %s |\n", title, ratio("coordfs/etcd " metric), ratio("coordfs/nats " metric),
-		ratio("coordfs/redis " metric), ratio("coordfs/redis-everysec " metric)
+	printf "| %s | %s | %s | %s | %s | %s |\n", title, ratio("coordfs/etcd " metric), ratio("coordfs/valkey " metric),
+		ratio("coordfs/nats " metric), ratio("coordfs/redis " metric), ratio("coordfs/redis-everysec " metric)
 }
 
 NR == 1 {
@@ -56,23 +61,31 @@ NR == 1 {
 END {
 	print "Measured on " about "."
 	print ""
-	print "| coordfs divided by | etcd | NATS | Redis, durable | Redis, not durable |"
-	print "|---|---|---|---|---|"
+	print "| coordfs divided by | etcd | Valkey | NATS | Redis, durable | Redis, not durable |"
+	print "|---|---|---|---|---|---|"
 	ratio_row("time of lock + unlock", "lock_1c_p50")
 	ratio_row("grants of one lock to 8 clients", "handover_8c_rate")
-	ratio_row("messages, 16 producers", "queue_16p_rate")
+	ratio_row("jobs, 16 producers", "queue_16p_rate")
+	ratio_row("processor time for a job, 16 producers", "queue_16p_cpu_busiest")
+	ratio_row("the same, 256 producers", "queue_256p_cpu_busiest")
 	ratio_row("time of a read", "read_1c_p50")
 	ratio_row("time of open, read and close", "openread_1c_p50")
 	print ""
-	print "| what | coordfs | etcd | NATS | Redis, durable | Redis, not durable |"
+	print "| jobs of 100 bytes | coordfs | Valkey | NATS | Redis, durable | Redis, not durable |"
 	print "|---|---|---|---|---|---|"
+	job_row("a push, 1 producer, p50", "queue_1p_put_p50")
+	job_row("16 producers, 16 consumers", "queue_16p_rate")
+	job_row("processor time of the busiest server for one of them", "queue_16p_cpu_busiest")
+	job_row("256 producers, 256 consumers", "queue_256p_rate")
+	job_row("processor time of the busiest server for one of them", "queue_256p_cpu_busiest")
+	print ""
+	print "| locks and values | coordfs | etcd | Redis, durable | Redis, not durable |"
+	print "|---|---|---|---|---|"
 	row("lock + unlock, 1 client, p50", "lock_1c_p50")
 	row("the same, p99", "lock_1c_p99")
 	row("64 clients, a lock for each", "lock_64c_rate")
 	row("8 clients want one lock: grants", "handover_8c_rate")
 	row("of these, to another client than before", "handover_8c_changes")
-	row("push of 100 bytes, 1 producer, p50", "queue_1p_put_p50")
-	row("messages, 16 producers, 16 consumers", "queue_16p_rate")
 	row("read of 1 KiB, p50", "read_1c_p50", "value_miss_p50")
 	row("open, read and close, as `cat` does, p50", "openread_1c_p50", "value_miss_p50")
 	row("the first read after a write elsewhere, p50", "value_miss_p50")

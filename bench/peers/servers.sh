@@ -42,14 +42,14 @@ servers_await() {
 # Another program's server may have the port, so the pid is compared.
 redis_answers() { [[ $(redis-cli -p "$1" info server 2>/dev/null) == *"process_id:${server_pids[0]}"$'\r'* ]]; }
 
-# redis_start PORT always|everysec [PROGRAM]: starts one server, which syncs its file at each write or once a second.
+# redis_start PORT always|everysec: starts one server, which syncs its file at each write or once a second.
 redis_start() {
 	mkdir "$work/servers"
-	"${3:-redis-server}" --port "$1" --bind 127.0.0.1 --dir "$work/servers" --save '' --auto-aof-rewrite-percentage 0 \
+	redis-server --port "$1" --bind 127.0.0.1 --dir "$work/servers" --save '' --auto-aof-rewrite-percentage 0 \
 		--appendonly yes --appendfsync "$2" >"$work/servers/log" 2>&1 &
 	server_pids=($!)
 	server_ports=("$1")
-	servers_await "${3:-redis-server}" redis_answers "$1"
+	servers_await redis-server redis_answers "$1"
 }
 
 # Prints the name of an installed server that has WAITAOF: Valkey, or Redis from 7.2 on.
