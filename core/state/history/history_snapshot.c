@@ -38,17 +38,17 @@ void histories_put(struct state_snapshot *snap)
 	}
 }
 
-void history_touch(struct state *s, struct history_entry *e)
+/* Copy the entry for the snapshot, unless that has it already. Returns the steps of work. */
+static uint64_t freeze(struct state *s, struct history_entry *e)
 {
 	struct history_path path;
 	struct frozen_entry *f;
 
 	if (s->snap == NULL || e->snap_mark == s->snap_mark) {
-		return;
+		return 0;
 	}
 	e->snap_mark = s->snap_mark;
 	history_path_of(e->name, &path);
-	s->work += WORK_OF_OBJECT + path.len / 2;
 	f = xcalloc(1, sizeof *f + path.len);
 	f->entry = *e;
 	f->entry.name = NULL;
@@ -56,6 +56,12 @@ void history_touch(struct state *s, struct history_entry *e)
 	f->path_len = path.len;
 	memcpy(f->path, path.bytes, path.len);
 	DL_APPEND(s->snap->history.frozen, f);
+	return WORK_OF_OBJECT + path.len / 2;
+}
+
+void history_touch(struct state *s, struct history_entry *e)
+{
+	s->work += freeze(s, e);
 }
 
 static void thaw_first(struct state_snapshot *snap)
@@ -132,7 +138,8 @@ bool snapshot_step_histories(struct state_snapshot *snap, struct wire_buf *out, 
 	i = history_ring_until_serial(entries, c->serial);
 	if (i < entries->n && history_ring_at(entries, i)->time_us <= c->clock_us) {
 		c->serial = history_ring_at(entries, i)->serial;
-		history_touch(snap->state, history_ring_at(entries, i));
+		/* Only commands count as work: this would make the next snapshot due. */
+		(void)freeze(snap->state, history_ring_at(entries, i));
 	} else {
 		c->at = c->at->hh.next;
 		c->serial = 0;

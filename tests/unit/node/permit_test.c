@@ -339,6 +339,24 @@ static void work_counts_towards_the_next_snapshot(void **state)
 	assert_true(s->w->boxes[3].snapshot_index > index);
 }
 
+/* Otherwise each snapshot of a large history makes the next one due. */
+static void an_idle_cluster_takes_no_further_snapshot(void **state)
+{
+	struct scene *s = *state;
+	uint64_t index;
+
+	crash(s->w, 3);
+	s->w->options.snapshot_log_bytes = NAMES * WORK_OF_OBJECT;
+	restart(s->w, 3);
+	pass(s->w, TTL_MS + 1000);
+	move_there_and_back(s);
+	pass(s->w, TTL_MS);
+	index = s->w->boxes[3].snapshot_index;
+	assert_int_not_equal(index, 0);
+	pass(s->w, TTL_MS);
+	assert_int_equal(s->w->boxes[3].snapshot_index, index);
+}
+
 /* Give the listing the rest of a turn, which is enough for half of the names of the directory. */
 static bool list_a_little(struct history_flush *f)
 {
@@ -401,6 +419,7 @@ int main(void)
 		cmocka_unit_test(a_value_gets_no_more_names_than_the_limit),
 		scene_test(leases_are_renewed_while_a_backlog_of_costly_commands_is_applied),
 		scene_test(work_counts_towards_the_next_snapshot),
+		scene_test(an_idle_cluster_takes_no_further_snapshot),
 		scene_test(an_erasure_lists_in_slices_and_finds_a_directory_that_moves_meanwhile),
 	};
 

@@ -9,10 +9,12 @@
 static inline void take(struct state *s, struct wire_buf *out)
 {
 	struct state_snapshot *snap = state_snapshot_begin(s);
+	const uint64_t work = state_work(s); /* the last command is finished only now */
 
 	while (state_snapshot_next(snap, SIZE_MAX, out)) {
 	}
 	state_snapshot_free(snap);
+	assert_int_equal(state_work(s), work); /* otherwise it brings the next snapshot nearer */
 }
 
 static inline int restore(const void *data, size_t len, struct state **ret_state)
