@@ -30,6 +30,11 @@ uint64_t disk_last(const struct disk *d)
 	return d->log.prev_index + d->log.n;
 }
 
+uint64_t disk_stored(const struct disk *d)
+{
+	return MAX(disk_last(d), d->newest.index);
+}
+
 const struct raft_entry *disk_entry(const struct disk *d, uint64_t index)
 {
 	if (index <= d->log.prev_index || index > disk_last(d)) {

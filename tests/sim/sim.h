@@ -206,6 +206,8 @@ void disk_copy(const struct disk *from, struct disk *to);
 void disk_recover(struct sim_node *n);
 /* Index of the last durable entry of the log file. */
 uint64_t disk_last(const struct disk *d);
+/* The last entry that survives a crash, in the log or in the snapshot. */
+uint64_t disk_stored(const struct disk *d);
 /* The entry at `index`. NULL: the file does not have it. */
 const struct raft_entry *disk_entry(const struct disk *d, uint64_t index);
 /* Set the functions of struct env that use the disk. */

@@ -165,7 +165,7 @@ static void is_checked(void *tour, const char *why_not)
 	t->ready_check = NULL;
 	for (const struct raft_server *s = config->servers; s < config->servers + config->n; s++) {
 		n_voters += s->voter;
-		n_proved += s->voter && disk_last(&t->node->sim->nodes[s->id].disk) > t->index;
+		n_proved += s->voter && disk_stored(&t->node->sim->nodes[s->id].disk) > t->index;
 	}
 	TOUR_CHECK(t, why_not != NULL || n_proved == n_voters || n_voters != t->calls);
 	tour_go_on(t);

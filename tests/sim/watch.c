@@ -686,7 +686,7 @@ void watch_frame(struct sim_node *n, uint64_t to, const uint8_t *body, size_t le
 		check_vote(n, field[2], n->id);
 	} else if (kind == RAFT_VOTE_RESP && ok) {
 		check_vote(n, field[2], to);
-	} else if (kind == RAFT_APPEND_RESP && ok && index > MAX(disk_last(d), d->newest.index)) {
+	} else if (kind == RAFT_APPEND_RESP && ok && index > disk_stored(d)) {
 		sim_fail(n->sim, "acknowledgements",
 			"node %" PRIu64 " acknowledges entry %" PRIu64
 			"; on its disk it is %" PRIu64,
