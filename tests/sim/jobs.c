@@ -266,7 +266,7 @@ static void return_ahead(struct sim_actor *a)
 	}
 }
 
-static void has_message(struct sim_actor *a);
+static void has_message(struct sim_actor *a, bool repeats);
 
 /* Continue with a message that was fetched ahead. False: there is none. */
 static bool take_from_ahead(struct sim_actor *a)
@@ -282,7 +282,7 @@ static bool take_from_ahead(struct sim_actor *a)
 		if (rng_permille(&a->sim->jobs->rng, 500)) {
 			core_pop_keep(actor_core(a), a->pop);
 		}
-		has_message(a);
+		has_message(a, a->ahead[i].repeats);
 		return true;
 	}
 	return_ahead(a);
@@ -307,10 +307,10 @@ static void popped(void *arg, enum status st)
 		jobs_go_on(a);
 		return;
 	}
-	has_message(a);
+	has_message(a, false);
 }
 
-static void has_message(struct sim_actor *a)
+static void has_message(struct sim_actor *a, bool repeats)
 {
 	struct jobs *j = a->sim->jobs;
 	struct core_message m;
@@ -329,7 +329,7 @@ static void has_message(struct sim_actor *a)
 	a->only_new = false;
 	a->place = m.id;
 	a->has_us = a->sim->now_us;
-	a->repeats = false;
+	a->repeats = repeats;
 	trace(a, "has", a->job, m.deliveries);
 	plan(a, rng_magnitude(&j->rng, 50, j->ending ? 5 * SIM_MS : a->sim->profile.hold_us));
 }

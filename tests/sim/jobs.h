@@ -117,6 +117,7 @@ struct sim_ahead {
 	struct sim_actor *actor;
 	struct core_pop *pop; /* borrowed; NULL: none */
 	uint64_t id;          /* 0: the message has not come yet */
+	bool repeats;         /* its node has lost a write since: the job may come again */
 };
 
 struct sim_actor {

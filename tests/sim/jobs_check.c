@@ -585,7 +585,15 @@ void jobs_write_lost(void *node, uint64_t file)
 
 	jobs_forget_inputs(n->sim, n->id);
 	for (unsigned i = 0; j != NULL && i < j->n_actors; i++) {
-		j->actors[i].repeats |= j->actors[i].node == n->id;
+		struct sim_actor *a = &j->actors[i];
+
+		if (a->node != n->id) {
+			continue;
+		}
+		a->repeats = true;
+		for (unsigned k = 0; k < JOBS_AHEAD_MAX; k++) {
+			a->ahead[k].repeats = a->ahead[k].id != 0;
+		}
 	}
 	for (unsigned i = j != NULL ? j->oldest : 0; j != NULL && i < j->n_jobs; i++) {
 		j->jobs[i].acked_life = j->jobs[i].acked_node == n->id ? 0 : j->jobs[i].acked_life;

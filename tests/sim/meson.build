@@ -167,6 +167,7 @@ foreach name, run : {
   'late_frames': ['4749', '--plain', 'mounts,takeovers,store,new-options,moments,kills'], # on a link that was slow until the faults stopped
   'endless_snapshots': ['810887', '--members', 'mounts,takeovers,values,backlog,drift,makers,damage,rules,ephemeral,cluster-leases,roaming,batches,history'], # each made the next one due
   'stored_in_a_snapshot': ['811171', '--timeouts', 'queues,values,drift,fates,rules,ephemeral,roaming,batches,tours,commits'], # by a leader whose log is slow
+  'prefetched_at_a_lost_write': ['911731', '--sessions', 'mounts,queues,values,store,new-options,moments,kills,slow-grants,ephemeral,cluster-leases,batches'], # that job fails too
 }
   test('sim_' + name, sim, args: ['--seed', run[0], run[1], '--exact', '--with', run[2]], suite: 'sim', timeout: 300)
 endforeach
