@@ -10,6 +10,8 @@
 #define ANSWER_MS 2000u
 /* Between the passes of an odd server, so that its problem ends soon after the cause. Arbitrary. */
 #define REPEAT_MS 60000u
+/* Between an odd leader's transfers, since the next leader may be odd too. Arbitrary. */
+#define STEP_DOWN_MS 5000u
 
 static const char *const part_names[DIGEST_PARTS] = {
 	[DIGEST_VALUES] = "values",
@@ -101,9 +103,6 @@ void comparison_differs_frame(struct node *n, const Wire__SliceDiffers *w)
 			"part=%s index=%" PRIu64 " servers=%zu outvoted=%d", part_names[w->part],
 			w->index, w->n_nodes, standing == STANDING_OUTVOTED);
 		report(n);
-	}
-	if (standing == STANDING_OUTVOTED) {
-		node_leave_leadership(n, 0); /* its snapshots would spread the damage */
 	}
 }
 
@@ -332,6 +331,10 @@ void comparison_tick(struct node *n)
 	if (odd && node_members(n)->n == 1) { /* no server is left to differ from */
 		memset(c->standing, 0, sizeof c->standing);
 		report(n);
+	}
+	if (worst_standing(c) == STANDING_OUTVOTED &&
+		n->now_ms >= n->own->handed_over_ms + STEP_DOWN_MS) {
+		node_leave_leadership(n, 0); /* its snapshots would spread the damage */
 	}
 	if (!c->running && !c->due && !(odd && n->now_ms >= c->repeat_ms)) {
 		return;

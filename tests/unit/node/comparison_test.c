@@ -93,6 +93,21 @@ static void an_odd_leader_steps_down(void **state)
 	assert_detail(w, 1, "values");
 }
 
+/* It would send its snapshot to the third server when that returns. */
+static void an_odd_server_does_not_lead_while_another_is_away(void **state)
+{
+	struct world *w = *state;
+
+	change_value(w, 3);
+	compare(w, 2);
+	crash(w, 1);
+	if (settled_leader(w) == 2) {
+		assert_int_equal(raft_transfer(node_at(w, 2)->raft, 3, w->now), 0);
+	}
+	pass(w, 6000);
+	assert_int_equal(settled_leader(w), 2);
+}
+
 static void two_servers_cannot_tell_which_is_odd_until_a_third_is_back(void **state)
 {
 	struct world *w = *state;
@@ -222,6 +237,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(all_nodes_name_the_odd_server_whoever_has_asked),
 		TEST(an_odd_leader_steps_down),
+		TEST(an_odd_server_does_not_lead_while_another_is_away),
 		TEST(two_servers_cannot_tell_which_is_odd_until_a_third_is_back),
 		TEST(a_server_that_is_known_to_be_odd_accuses_nobody),
 		TEST(silence_neither_raises_the_problem_nor_ends_it),
