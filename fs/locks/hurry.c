@@ -3,6 +3,7 @@
  */
 #include "fs/locks/hurry.h"
 
+#include <poll.h>
 #include <utlist.h>
 
 #include "include/coordfs/util.h"
@@ -101,13 +102,21 @@ static void repeat_if_pending(struct hurry *hurry, struct hurried_process *p)
 	}
 }
 
-/* Waits for a lasting sleep: the signal could be lost again on the way out of a call. */
+static bool has_unread_requests(const struct fs *fs)
+{
+	struct pollfd device = {.fd = fuse_session_fd(fs->se), .events = POLLIN};
+
+	return poll(&device, 1, 0) > 0;
+}
+
+/* Waits for a lasting sleep: the signal could be lost again on the way out of a call. A call whose
+ * request is still unread looks like such a sleep. */
 static void repeat_if_asleep(
 	struct hurry *hurry, struct hurried_process *p, const struct task_activity *now)
 {
 	struct core_task task;
 
-	if (now->state != 'S' || now->n_sleeps != p->n_sleeps) {
+	if (now->state != 'S' || now->n_sleeps != p->n_sleeps || has_unread_requests(hurry->fs)) {
 		p->n_sleeps = now->n_sleeps;
 		p->look_ms = uv_now(hurry->fs->loop) + WAIT_MS;
 		return;

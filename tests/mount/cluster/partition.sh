@@ -189,6 +189,18 @@ nor_does_a_pause_after_the_call_or_a_wait_behind_others() {
 		behind_{many_threads,a_lookup_of_a_value,a_lookup_of_a_queue,a_writer} start_of_a_program
 }
 
+# While coordd searches the processes, it reads requests late, so that a close looks like the pause.
+# Checks L30.
+nor_a_close_before_the_pause_on_a_crowded_machine() {
+	local node holders
+
+	for _ in {1..500}; do
+		sleep 600 &
+	done
+	cut_busy_holders close_and_a_pause{,,,,,,,,,,,}
+	all_handle_their_signal
+}
+
 has_sigterm_pending() { grep -q '^ShdPnd:.*4000$' "/proc/$1/status"; } # PID
 
 # coordd does not learn from the guard which processes have inherited a lock.
@@ -290,6 +302,7 @@ run_cases \
 	a_cut_off_leader_knows_before_the_majority_grants \
 	no_call_keeps_a_holder_from_handling_its_signal \
 	nor_does_a_pause_after_the_call_or_a_wait_behind_others \
+	nor_a_close_before_the_pause_on_a_crowded_machine \
 	nor_if_the_guard_has_sent_the_signal \
 	the_warning_about_a_cut_has_its_reason \
 	a_cut_off_node_knows_first_also_of_locks_that_were_delegated_to_it \

@@ -161,6 +161,15 @@ def with_a_long_pause(prepare):
     return pause
 
 
+def second_lock():
+    def call():
+        with open(unique("locks") + "-second", "w") as file:
+            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+
+    held(lock())
+    return call
+
+
 def behind_many_threads(call):
     def all_of_them():
         for _ in range(100):
@@ -201,6 +210,7 @@ def program():
 
 PAUSING = ["push", "buffered_push", "fsync_of_a_job", "read_of_a_value", "fsync_of_a_value", "value_of_a_lock"]
 DELAYED = {f"{name}_and_a_pause": partial(with_a_long_pause, CALLS[name]) for name in PAUSING} | {
+    "close_and_a_pause": partial(with_a_long_pause, second_lock),
     "behind_many_threads": lambda: behind_many_threads(CALLS["push"]()),
     "behind_a_lookup_of_a_value": lambda: behind_a_lookup(directory()),
     "behind_a_lookup_of_a_queue": lambda: behind_a_lookup("queues"),
