@@ -70,6 +70,29 @@ static uint64_t before_commit_us(const struct apply *a, uint64_t after_us)
 	return us != 0 && us >= past_time_of(cJSON_GetArrayItem(histories, 0), "since") ? us : 0;
 }
 
+/* Only the node knows who the user is. The offset keeps the bytes out of the answer. */
+static bool is_unreadable(const struct apply *a, const struct tree_entry *e)
+{
+	CLEANUP(answer_fini) struct answer read = {0};
+
+	if (e == NULL || e->type != TREE_VALUE || e->bytes != NULL || (e->mode & 0444) == 0444) {
+		return false;
+	}
+	read = remote_read(a->client, "/cache/read", body_with("not_access", ""), e, e->size);
+	return answer_says(&read, "forbidden");
+}
+
+/* Find a value that the plan replaces or removes, and that the user could not restore. */
+static const struct tree_entry *find_unreadable(const struct apply *a)
+{
+	for (size_t i = 0; i < a->plan.n_changes; i++) {
+		if (is_unreadable(a, a->plan.changes[i].present)) {
+			return a->plan.changes[i].present;
+		}
+	}
+	return NULL;
+}
+
 /* --- the command ----------------------------------------------------------------------- */
 
 static void print_undo(const struct apply *a, const char *before)
@@ -92,6 +115,17 @@ static void print_undo(const struct apply *a, const char *before)
 		advice_option(stdout, "--restore", before);
 		advice_operand(stdout, a->ctl->operands[0]);
 		(void)putchar('\n');
+	}
+}
+
+static void warn_of_unreadable(const struct tree_entry *e)
+{
+	CLEANUP(freep) char *shown = e != NULL ? table_text(e->key, true) : NULL;
+
+	if (shown != NULL) {
+		(void)fprintf(stderr,
+			"coordctl: warning: only a user who may read %s can take this back\n",
+			shown);
 	}
 }
 
@@ -154,6 +188,7 @@ int restore_run(const struct ctl *ctl)
 	CLEANUP(apply_fini)
 	struct apply a = {ctl, c, key, past_tree_read(c, key, moment),
 		{.deletes = true, .owners = true}, .moment = moment};
+	const struct tree_entry *unreadable;
 	uint64_t after_us = 0;
 	bool changes;
 
@@ -161,8 +196,10 @@ int restore_run(const struct ctl *ctl)
 		apply_compare(&a);
 		refuse_link_as_directory(&a);
 		changes = a.plan.n_changes > 0 && !ctl->dry_run;
+		unreadable = find_unreadable(&a);
 		after_us = changes ? newest_us(&a) : 0;
 	} while (!apply_commit(&a));
+	warn_of_unreadable(unreadable);
 	if (changes) {
 		print_done(&a, after_us);
 		return CTL_OK;

@@ -484,6 +484,21 @@ a_dry_run_says_what_cannot_be_taken_back() {
 	ctl history --restore "$at" small/ 2>&1 | grep 'cannot be taken back'
 }
 
+a_restore_says_that_its_user_cannot_take_it_back() {
+	local at dir=$cluster/mnt1/cache/mixed
+	local -x COORDFS_SOCKET=$cluster/node1/http.sock
+	install -d -o 4001 -g 4001 "$dir"
+	as 4001 coordctl history --keep 1h mixed/
+	at=$(ctl --json history mixed | jq -r '.histories[0].since')
+	as 4001 install -m 600 /etc/passwd "$dir/own"
+	as 4001 coordctl history --restore "$at" --dry-run mixed/ 2>"$work/error"
+	expect_failure grep 'back' "$work/error"
+	install -m 600 /etc/passwd "$dir/roots"
+	sync "$dir/own" "$dir/roots"
+	as 4001 coordctl history --restore "$at" --dry-run mixed/ 2>&1 | grep 'who may read mixed/roots can take this back'
+	as 4001 coordctl history --restore "$at" mixed/ 2>&1 | grep 'who may read mixed/roots can take this back'
+}
+
 both_work_with_redis() {
 	local cluster=$work/stored at
 	command -v redis-server || skip "no redis-server"
@@ -522,4 +537,5 @@ run_cases \
 	directories_keep_and_inherit_the_bit_for_their_group \
 	a_restore_warns_if_a_directory_gives_its_group \
 	a_dry_run_says_what_cannot_be_taken_back \
+	a_restore_says_that_its_user_cannot_take_it_back \
 	both_work_with_redis
