@@ -21,7 +21,7 @@
 /* These are arbitrary. */
 #define TRIES_MS 30000u
 #define PAUSE_MS 10
-#define PART_TRIES 16u
+#define PART_TRIES 64u /* a busy balancer chooses among the servers by chance */
 #define POLITE_TRIES                                                                               \
 	3u /* then a program that rewrites a value all the time cannot hold up the rest */
 
