@@ -9,8 +9,19 @@
 #include <errno.h>
 #include <inttypes.h>
 
+#include "common/guesses.h"
 #include "fs/queues/queue.h"
 #include "fs/takeover/saved.h"
+
+/* Erlang and .NET read on until their buffer is full, and drop the job if that fails. */
+bool queue_ack_ends_read(const struct queue_handle *h, size_t size)
+{
+	if (!queue_needs_ack(h) || !queue_pop_is_read(h) || size >= h->read_size) {
+		return false;
+	}
+	guess_count(GUESS_READ_FILLS_BUFFER);
+	return true;
+}
 
 bool queue_ack_refuses_read(struct queue_handle *h)
 {

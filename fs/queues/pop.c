@@ -289,6 +289,7 @@ static void give(struct queue_handle *h, struct queue_read *r)
 		h->written = false;
 	}
 	h->read_off = r->off;
+	h->read_size = r->size;
 	if (h->text != NULL) {
 		give_part(h, r);
 	} else if (!core_pop_message(h->fs->o.core, h->items->pop, &m)) {
@@ -501,11 +502,18 @@ static void batched(void *arg)
 	serve(h);
 }
 
-/* Asks for as many further messages as fit into the read. A large one must stay short, or the
- * kernel would ask for its next piece, and so finish the batch. */
+/* Each buffer of a call counts as at least one page of a request. */
+static bool may_be_piece(const struct queue_read *r)
+{
+	return r->size > QUEUE_PIECE_BYTES ||
+	       task_reads_vector((uint32_t)fuse_req_ctx(r->req)->pid);
+}
+
+/* Asks for as many further messages as fit into the read. A piece of a call must stay short, or the
+ * kernel would ask for the next piece, and so finish the batch. */
 static void ask_batch(struct queue_handle *h, const struct queue_read *r)
 {
-	const size_t room = r->size - (r->size > QUEUE_PIECE_BYTES);
+	const size_t room = r->size - may_be_piece(r);
 	struct core_message m;
 
 	h->batched = true;
@@ -555,7 +563,7 @@ static void serve(struct queue_handle *h)
 
 	while ((r = h->reads) != NULL) {
 		ASSERT(!queue_pop_has_begun(h) || queue_pop_has(h));
-		if (is_discarded(h, r)) {
+		if (is_discarded(h, r) || queue_ack_ends_read(h, r->size)) {
 			read_end_of_file(r);
 		} else if (queue_ack_refuses_read(h)) {
 			read_refuse(r, EBUSY);

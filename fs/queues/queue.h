@@ -188,6 +188,7 @@ struct queue_handle {
 	off_t begun_off;      /* file offset at which the first message begins */
 	size_t begun_len;     /* with its newline */
 	off_t read_off;       /* file offset of the last read */
+	size_t read_size;     /* of the last read that got bytes; 0 after a takeover */
 	off_t read_piece_off; /* the end of the last request, if it was large and got less; or 0 */
 	bool written;         /* a write(2) has moved the file offset since */
 	size_t pace;          /* number of messages to ask for; grows with a fast reader */
@@ -419,6 +420,8 @@ static inline bool queue_needs_ack(const struct queue_handle *h)
 	return h->inode->key.view == QUEUE_ACK || h->inode->key.view == QUEUE_ACK_DRAIN;
 }
 
+/* Must a read of this size get no bytes, because it only fills the buffer behind the job? */
+bool queue_ack_ends_read(const struct queue_handle *h, size_t size);
 /* Must a read fail, because the last job is not acknowledged? Then this logs it. */
 bool queue_ack_refuses_read(struct queue_handle *h);
 /* The worker has tried to end its job, so it may read the next one, also after a kill. */

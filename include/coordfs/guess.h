@@ -25,6 +25,7 @@
 	X(GUESS_CHILD_IS_WORKER, "child_is_worker")                                                \
 	X(GUESS_READER_BUFFERS, "reader_buffers")                                                  \
 	X(GUESS_SEEK_BACK, "seek_back")                                                            \
+	X(GUESS_READ_FILLS_BUFFER, "read_fills_buffer")                                            \
 	X(GUESS_TAIL_FOLLOWS, "tail_follows")                                                      \
 	X(GUESS_TREE_WALKER, "tree_walker")                                                        \
 	X(GUESS_FAST_READER, "fast_reader")                                                        \

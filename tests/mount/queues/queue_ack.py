@@ -124,6 +124,28 @@ def a_read_before_fsync_fails_and_takes_nothing():
     assert read(fd) == "c\n"
 
 
+def a_reader_that_fills_its_buffer_gets_one_job():
+    """As in Erlang and .NET."""
+
+    def fill(size):
+        text = ""
+        while len(text) < size and (part := read(fd, size - len(text))):
+            text += part
+        return text
+
+    lines = ["x" * length + "\n" for length in (0, 1, 254, 255, 256, 511, 700)]
+    queue(2).write_text("".join(lines))
+    fd = worker()
+    for line in lines:
+        text = ""
+        while not text.endswith("\n"):
+            text += fill(256)
+        assert text == line
+        assert error_of(fill, 256) == "EBUSY"
+        os.fsync(fd)
+    assert jobs() == []
+
+
 def a_job_is_read_in_parts_as_a_packet_or_until_the_queue_is_empty():
     large = "x" * 200000
     push("parts", "packet", large, "last")

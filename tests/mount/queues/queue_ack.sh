@@ -19,6 +19,9 @@ a_read_before_fsync_fails_and_takes_nothing() {
 	grep 'WARN queue.not_acknowledged queue="a_read_before' "$cluster/node1/coordd.log"
 }
 
+# Checks J43.
+a_reader_that_fills_its_buffer_gets_one_job() { try; }
+
 a_job_is_read_in_parts_as_a_packet_or_until_the_queue_is_empty() { try; }
 
 any_thread_or_process_can_acknowledge() { try; }
@@ -101,6 +104,7 @@ fsync_fails_without_a_majority() {
 run_cases \
 	each_end_without_fsync_gives_the_job_back \
 	a_read_before_fsync_fails_and_takes_nothing \
+	a_reader_that_fills_its_buffer_gets_one_job \
 	a_job_is_read_in_parts_as_a_packet_or_until_the_queue_is_empty \
 	any_thread_or_process_can_acknowledge \
 	fsync_fails_if_the_job_is_no_longer_the_workers \

@@ -97,6 +97,17 @@ sys.exit(3)' "$(queue 1 wide@batch)"
 	rm "$(queue 1 wide)"
 }
 
+# Checks J5. Each buffer counts as a page.
+a_read_into_many_buffers_is_one_batch() {
+	seq -f %063g 1000 >"$(queue 1 records)"
+	expect_status 3 python3 -c 'import os, sys
+os.readv(os.open(sys.argv[1], os.O_RDONLY), [bytearray(64) for _ in range(300)])
+sys.exit(3)' "$(queue 1 records@batch)"
+	wait_until 10 attr_is 1 records inflight 0
+	expect_equal 1000 "$(wc -l <"$(queue 1 records@peek)")" "the jobs"
+	rm "$(queue 1 records)"
+}
+
 a_nack_that_may_mean_either_of_two_jobs_is_refused() {
 	printf '%s\n' a b >"$(queue 1 shared)"
 	exec 3<"$(queue 1 shared)"
@@ -136,5 +147,6 @@ run_cases \
 	a_list_fills_a_queue_up_to_its_limit \
 	a_read_has_whole_lines_which_fail_together \
 	a_read_of_several_mebibytes_is_one_batch \
+	a_read_into_many_buffers_is_one_batch \
 	a_nack_that_may_mean_either_of_two_jobs_is_refused \
 	a_batch_stays_with_its_reader_when_coordd_is_replaced

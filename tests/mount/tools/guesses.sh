@@ -107,6 +107,7 @@ readers_of_queues_are_counted() {
 	counts done_by_reopen bash -c 'read -r _ <"$0"; : <"$0"' "$QUEUES/read"
 	counts script_is_worker bash -c 'exec <"$0"; head -n 1; :' "$QUEUES/read"
 	counts child_is_worker leave_to_a_child
+	counts read_fills_buffer py 'q = os.open(a[0], os.O_RDONLY); os.read(q, 99); os.read(q, 97); os.fsync(q)' "$QUEUES/read@ack"
 	counts poller_reads py 'import select; select.select([open(a[0])], [], [], 0)' "$QUEUES/read"
 	counts tree_walker grep -r 9 "$QUEUES"
 	counts mapping_or_copy py 'mmap.mmap(os.open(a[0], os.O_RDONLY), 0, mmap.MAP_PRIVATE)[0]' "$QUEUES/read@peek"
