@@ -307,6 +307,14 @@ void cron_lose_command(struct cron_state *s, int64_t now)
 	}
 }
 
+void cron_gain_command(struct cron_state *s, const struct cron_state *former)
+{
+	if (s->paused && !cron_is_paused_by_user(former)) {
+		s->held = true;
+		s->notices |= CRON_NOTICE_HELD;
+	}
+}
+
 void cron_retire(struct cron_state *s, int64_t now)
 {
 	report_owed_runs(s, now);

@@ -143,6 +143,9 @@ void cron_retire(struct cron_state *s, int64_t now);
 /* The job's command has passed to another job. The runs that it owes are missed or failed, so that
  * its new command makes up for none of them. */
 void cron_lose_command(struct cron_state *s, int64_t now);
+/* The command of the job `former` has passed to this one. If that pauses it, the user must decide.
+ */
+void cron_gain_command(struct cron_state *s, const struct cron_state *former);
 /* The job's times between `after` and `from` get no run, and are missed. */
 void cron_miss_earlier(struct cron_state *s, int64_t after);
 /* A machine has had the line since `read`, so the early times after that are missed. */

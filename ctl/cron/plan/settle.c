@@ -407,6 +407,20 @@ static void report_runs_of_origins(struct planner *p)
 	}
 }
 
+/* A command that was not paused must not stop in silence because its new job is. */
+static void pass_commands_on(struct planner *p)
+{
+	CRON_EACH (origin, part(p, "origins")) {
+		const char *job = origin->string, *former = ctl_text(part(p, "origins"), job);
+		struct cron_state s = *planner_record(p, job);
+
+		if (s.from != 0 && !s.moved) {
+			cron_gain_command(&s, planner_gone_record(p, former));
+			planner_write_record(p, job, &s, "");
+		}
+	}
+}
+
 /* This precedes the holds, so that a pause passes no further than its command. */
 static void drop_unpaused_origins(struct planner *p)
 {
@@ -538,8 +552,8 @@ static void end_waits(struct planner *p)
 void cron_settle(struct planner *p)
 {
 	static void (*const stages[])(struct planner * p) = {end_waits, move_renamed, adopt_strays,
-		retire_gone, open_added, report_runs_of_origins, drop_unpaused_origins,
-		hold_by_origins, note_paused_starts, note_revert, finish};
+		retire_gone, open_added, report_runs_of_origins, pass_commands_on,
+		drop_unpaused_origins, hold_by_origins, note_paused_starts, note_revert, finish};
 
 	if (p->version.json == NULL) {
 		return;

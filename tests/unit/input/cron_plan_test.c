@@ -396,6 +396,46 @@ static void a_line_does_not_retry_the_run_of_the_job_that_has_had_its_name(void 
 	}
 }
 
+/* The command y passes from the job b to the job a, which is the first line before and after. */
+static const struct handover {
+	const char *between, *after;
+} handovers[] = {{B Y, A Y}, {NULL, A Y}, {NULL, A Y B X(0)}, {NULL, A Y B "@daily z\n"},
+	{B Y, A "@hourly y\n"}, {B Y, "V=1\n" A Y}};
+
+static void begin_handover(void)
+{
+	world_fini(&w);
+	w = world_new();
+	deploy(0, A X(0) B Y);
+}
+
+static void end_handover(const struct handover *h)
+{
+	if (h->between != NULL) {
+		deploy(0, h->between);
+	}
+	deploy(0, h->after);
+}
+
+static void a_command_that_passes_to_a_paused_job_is_notified(void **state)
+{
+	for (size_t i = 0; i < 2 * ARRAY_SIZE(handovers); i++) {
+		const bool has_run = i % 2 == 0;
+
+		begin_handover();
+		world_pause(&w, job(0), true);
+		world_pause(&w, job(1), !has_run);
+		end_handover(&handovers[i / 2]);
+		assert_true(record(0).paused);
+		assert_int_equal(record(0).notices, has_run ? CRON_NOTICE_HELD : 0);
+		assert_int_equal(record(0).held, has_run);
+		assert_true(!has_run || (w.machines[0].warnings & 1 << CRON_WARN_HELD) != 0);
+		world_pause(&w, job(0), false);
+		deploy(0, handovers[i / 2].after);
+		assert_true(runs(0));
+	}
+}
+
 static void a_rename_leaves_no_mark_of_a_failed_notification(void **state)
 {
 	char mark[2 * CRON_KEY_BYTES];
@@ -930,6 +970,7 @@ int main(void)
 		NAMED(no_turn_takes_the_retry_before_it_is_given_up),
 		BOTH(an_edited_command_takes_the_retry_of_its_job),
 		NAMED(a_line_does_not_retry_the_run_of_the_job_that_has_had_its_name),
+		BOTH(a_command_that_passes_to_a_paused_job_is_notified),
 		BOTH(a_rename_leaves_no_mark_of_a_failed_notification),
 		UNNAMED(a_job_and_its_crontab_can_get_their_names_at_once),
 		NAMED(a_return_to_an_earlier_version_is_notified),
