@@ -118,6 +118,7 @@ void cron_record_parse(struct cron_state *ret_state, const char *text)
 	s->missed = number(json, "missed");
 	s->notified_missed = cJSON_HasObjectItem(json, "must_notify") ? 0 : s->missed;
 	s->failure_to_notify = strtoull(text_of(json, "failure"), NULL, 10);
+	s->former_token = strtoull(text_of(json, "former_token"), NULL, 10);
 	cJSON_Delete(json);
 }
 
@@ -246,6 +247,7 @@ char *cron_record_text(const struct cron_state *s)
 	add_flag(json, "must_notify", s->missed != s->notified_missed);
 	add_number(json, "notify_at", s->notify_at);
 	add_token(json, "failure", s->failure_to_notify);
+	add_token(json, "former_token", s->former_token);
 	line = cJSON_PrintUnformatted(json);
 	cJSON_Delete(json);
 	NEED_MEMORY(line != NULL && asprintf(&text, "0 coordctl cron\n%s\n", line) >= 0);

@@ -72,7 +72,10 @@ static void count_from(struct cron_state *s, int64_t now)
 /* The last run has failed, and is not repeated. */
 static void give_up(struct cron_state *s)
 {
-	if (s->health != CRON_HAS_FAILED) {
+	if (s->former_token != 0 && s->former_token != s->last.token) {
+		s->former_token = 0;
+		s->failure_to_notify = s->last.token;
+	} else if (s->health != CRON_HAS_FAILED) {
 		s->failure_to_notify = s->last.token;
 	}
 	s->health = CRON_HAS_FAILED;
@@ -296,9 +299,20 @@ static void use_up_retries(struct cron_state *s)
 	s->losses = CRON_LOSSES_MAX;
 }
 
+/* A failure of the former command must not hide one of the next. */
+static void note_former_run(struct cron_state *s)
+{
+	if (s->predecessor[0] != '\0') {
+		s->former_token = s->awaited_token;
+	} else if (s->last.result != CRON_DONE) {
+		s->former_token = s->last.token;
+	}
+}
+
 void cron_lose_command(struct cron_state *s, int64_t now)
 {
 	report_owed_runs(s, now);
+	note_former_run(s);
 	if (owes_run(s, now)) {
 		count_from(s, now);
 	}
@@ -309,6 +323,7 @@ void cron_lose_command(struct cron_state *s, int64_t now)
 
 void cron_gain_command(struct cron_state *s, const struct cron_state *former)
 {
+	note_former_run(s);
 	if (s->paused && !cron_is_paused_by_user(former)) {
 		s->held = true;
 		s->notices |= CRON_NOTICE_HELD;

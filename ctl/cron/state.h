@@ -113,8 +113,11 @@ struct cron_state {
 	int64_t missed, notified_missed; /* the time that was last found overdue */
 	uint64_t failure_to_notify;      /* the token of that run; 0: none */
 	int64_t notify_at;               /* CRON_NOTIFY has failed, and is repeated then; or 0 */
-	unsigned notices;                /* of enum cron_notice */
-	bool unmailed;                   /* sendmail has failed, and no mail has made up for that */
+	/* The token of the last run before a command passed to or from the job; or 0. The first
+	 * failure of a later run is notified, whatever the health is. 0.8.0 drops this field. */
+	uint64_t former_token;
+	unsigned notices; /* of enum cron_notice */
+	bool unmailed;    /* sendmail has failed, and no mail has made up for that */
 };
 
 /* Has the job a line? */

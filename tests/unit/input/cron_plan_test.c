@@ -436,6 +436,53 @@ static void a_command_that_passes_to_a_paused_job_is_notified(void **state)
 	}
 }
 
+/* Deliver the notifications of the first line. Returns how many are of a failure. */
+static int notify_of_failures(void)
+{
+	struct cron_state s = record(0);
+	int count = 0;
+
+	for (enum cron_health reason; cron_must_notify(&s, &reason);) {
+		const struct cron_state was = s;
+
+		count += was.notices == 0 && reason == CRON_HAS_FAILED;
+		cron_notified(&s, &was);
+	}
+	world_save(&w, job(0), &s);
+	return count;
+}
+
+static int fail_and_notify(void)
+{
+	world_begin_run(&w, job(0));
+	world_end_run(&w, job(0), CRON_FAILED);
+	return notify_of_failures();
+}
+
+static void the_failure_of_a_former_command_hides_none_of_the_next(void **state)
+{
+	static const struct handover loss = {NULL, A "@daily z\n" B Y C X(0)};
+
+	for (size_t i = 0; i <= ARRAY_SIZE(handovers); i++) {
+		const struct handover *h = i < ARRAY_SIZE(handovers) ? &handovers[i] : &loss;
+
+		begin_handover();
+		assert_int_equal(fail_and_notify(), 1);
+		end_handover(h);
+		assert_int_equal(notify_of_failures(), 0);
+		assert_int_equal(fail_and_notify(), 1);
+		assert_int_equal(fail_and_notify(), 0);
+
+		begin_handover();
+		world_begin_run(&w, job(0));
+		end_handover(h);
+		world_end_run(&w, job(0), CRON_FAILED);
+		assert_int_equal(notify_of_failures(), 1);
+		assert_int_equal(fail_and_notify(), 1);
+		assert_int_equal(fail_and_notify(), 0);
+	}
+}
+
 static void a_rename_leaves_no_mark_of_a_failed_notification(void **state)
 {
 	char mark[2 * CRON_KEY_BYTES];
@@ -971,6 +1018,7 @@ int main(void)
 		BOTH(an_edited_command_takes_the_retry_of_its_job),
 		NAMED(a_line_does_not_retry_the_run_of_the_job_that_has_had_its_name),
 		BOTH(a_command_that_passes_to_a_paused_job_is_notified),
+		BOTH(the_failure_of_a_former_command_hides_none_of_the_next),
 		BOTH(a_rename_leaves_no_mark_of_a_failed_notification),
 		UNNAMED(a_job_and_its_crontab_can_get_their_names_at_once),
 		NAMED(a_return_to_an_earlier_version_is_notified),

@@ -391,8 +391,9 @@ bool world_turn(struct world *w, int machine)
 
 void world_begin_run(struct world *w, const char *job)
 {
-	const struct cron_run run = {.token = cron_hash(job), .began_ms = (uint64_t)w->now * 1000};
 	struct cron_state s = world_record(w, job);
+	const struct cron_run run = {.token = MAX(cron_hash(job), s.last.token + 1),
+		.began_ms = (uint64_t)w->now * 1000};
 
 	s.requested = true;
 	assert_true(cron_begin(&s, &run, 0, &(struct cron_gap){0}));
