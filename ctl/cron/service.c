@@ -15,6 +15,7 @@
 #include "ctl/cron/check.h"
 #include "ctl/cron/plan/copies.h"
 #include "ctl/cron/hash.h"
+#include "ctl/cron/messages.h"
 #include "ctl/run/signals.h"
 #include "include/coordfs/clock.h"
 
@@ -392,7 +393,8 @@ static bool is_silent_child(unsigned limit_s)
 
 	if (pid == 0) {
 		signals_reset();
-		(void)!freopen("/dev/null", "w", stderr);
+		/* If this fails, the child only prints. */
+		(void)dup2(open("/dev/null", O_WRONLY | O_CLOEXEC), STDERR_FILENO);
 		(void)alarm(limit_s);
 	} else if (pid > 0) {
 		(void)waitpid(pid, NULL, 0); /* its work may fail */
@@ -490,6 +492,9 @@ int ctl_cron(const struct ctl *ctl)
 	struct crontab tab;
 	int ends[2];
 
+	if (!ctl->checks) {
+		cron_drop_stalled_messages();
+	}
 	if (!cron_load(&tab, path)) {
 		/* A mistyped command, as in `cron lsit`, is no problem of the cluster. */
 		if (!ctl->checks &&

@@ -409,6 +409,27 @@ jobs_run_although_nobody_reads_the_messages() {
 	wait_until 10 results_are loud "done"
 }
 
+jobs_run_and_are_told_while_the_log_stalls() {
+	begin
+	write crontab 'CRON_NOTIFY=cat >>news' '# name: quiet' "$NEVER true" \
+		'# name: loud' '# max-time: 1s' "$NEVER seq 100000"
+	mkfifo said1
+	exec 7<>said1
+	dd if=/dev/zero of=said1 bs=1 oflag=nonblock 2>dd.err || grep 'temporarily unavailable' dd.err
+	serve 1 7>&-
+	start quiet
+	wait_until 20 results_are quiet "done"
+	start loud
+	wait_until 30 grep 'job loud has' news
+	echo wrong >>./crontab
+	wait_until 20 grep 'does not run as written' news
+	cat said1 >drained 7>&- &
+	wait_until 10 test -s drained
+	start quiet
+	wait_until 10 grep -a 'job quiet: done' drained
+	stop 1
+}
+
 an_edit_since_the_backup_counts_after_a_restore() {
 	local node
 	begin
@@ -638,6 +659,7 @@ run_cases the_user_decides_where_the_pause_of_an_edited_line_goes \
 	a_miss_is_told_while_another_program_has_the_lock \
 	a_name_that_has_reached_one_machine_can_be_taken_back \
 	jobs_run_although_nobody_reads_the_messages \
+	jobs_run_and_are_told_while_the_log_stalls \
 	an_edit_since_the_backup_counts_after_a_restore \
 	a_miss_is_told_when_an_edit_finds_no_room \
 	a_crontab_that_has_shared_a_job_can_take_its_name_back \
