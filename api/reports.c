@@ -48,6 +48,11 @@ void api_get_health(struct api *a, struct http_request *r, const struct fields *
 			"requests hang on this node: ask another node, and see 'coordctl status'");
 		return;
 	}
+	if (obstacle == PROBLEM_NOT_STORING) {
+		api_refuse(r, MHD_HTTP_SERVICE_UNAVAILABLE, "timeout",
+			"no majority of the voters stores changes: see 'coordctl status'");
+		return;
+	}
 	if (obstacle == PROBLEM_NO_SESSION) {
 		api_refuse(r, MHD_HTTP_SERVICE_UNAVAILABLE, "no_session",
 			"this node has no session, so it cannot grant locks or messages: ask "

@@ -429,20 +429,29 @@ uint64_t reach_witness(const struct node *n, uint64_t member, enum link_fault fa
 	return 0;
 }
 
-bool reach_is_direct(const struct node *n, uint64_t from, uint64_t to)
+bool reach_has_fault(const struct node *n, uint64_t from, uint64_t to, enum link_fault fault)
 {
 	const struct told *t;
 
+	if (from == n->o.raft.id) {
+		return has_fault(n, find(n->reach, to), fault);
+	}
+	LL_SEARCH_SCALAR(n->reach->told, t, by, from);
+	return t != NULL && names(n, t, fault, to);
+}
+
+bool reach_is_direct(const struct node *n, uint64_t from, uint64_t to)
+{
 	if (from == to) {
 		return true;
 	}
-	if (from == n->o.raft.id) {
-		return n->env->fault(n->env->ctx, to) != PEER_FORWARDED &&
-		       !has_fault(n, find(n->reach, to), LINK_FAULT_DOWN);
+	if (reach_has_fault(n, from, to, LINK_FAULT_DOWN)) {
+		return false;
 	}
-	LL_SEARCH_SCALAR(n->reach->told, t, by, from);
-	return t == NULL ||
-	       (!names(n, t, LINK_FAULT_DOWN, to) && !names(n, t, LINK_FAULT_FORWARDED, to));
+	if (from == n->o.raft.id) {
+		return n->env->fault(n->env->ctx, to) != PEER_FORWARDED;
+	}
+	return !reach_has_fault(n, from, to, LINK_FAULT_FORWARDED);
 }
 
 void reach_init(struct node *n)

@@ -56,6 +56,8 @@ enum member_state reach_state(const struct node *n, const struct raft_server *s)
 
 /* A member, perhaps this one, whose link to `member` has had the fault for a while; 0: none. */
 uint64_t reach_witness(const struct node *n, uint64_t member, enum link_fault fault);
+/* Has the link of the member `from` to `to` had the fault for a while? */
+bool reach_has_fault(const struct node *n, uint64_t from, uint64_t to, enum link_fault fault);
 /* Has the member `from` a direct link to `to`? Of another member, this machine knows only the
  * faults that have lasted for a while. */
 bool reach_is_direct(const struct node *n, uint64_t from, uint64_t to);

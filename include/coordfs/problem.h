@@ -99,7 +99,8 @@ void core_problem_clear(struct core *c, enum core_problem what);
 void core_problem_occurred(struct core *c, enum core_problem what, const char *detail);
 
 /* Why this machine cannot do what needs the cluster, as its status has it: PROBLEM_NO_SERVER,
- * PROBLEM_NO_MAJORITY, PROBLEM_NO_SESSION or PROBLEM_REQUESTS_HANG. PROBLEMS_: it can. */
+ * PROBLEM_NO_MAJORITY, PROBLEM_NO_SESSION, PROBLEM_REQUESTS_HANG, or PROBLEM_NOT_STORING if too few
+ * voters are left that store entries. PROBLEMS_: it can. */
 enum core_problem core_obstacle(struct core *c);
 /* The detail of a problem of this machine, borrowed. NULL: the machine does not have it. */
 const char *core_problem_detail(struct core *c, enum core_problem what);

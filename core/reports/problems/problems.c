@@ -192,6 +192,31 @@ static void find_member(const struct problems *p, const struct raft_server *s)
 	}
 }
 
+/* Has a voter stopped storing entries, and are the others that run no majority? Raft keeps its
+ * leader then. Only the leader's view counts, so that one faulty server cannot block all. */
+static bool too_few_store(const struct node *n)
+{
+	const struct raft_config *members = node_members(n);
+	size_t voters = 0, stopped = 0, away = 0;
+
+	for (const struct raft_server *s = members->servers; s < members->servers + members->n;
+		s++) {
+		const Wire__Progress *progress = progress_of(n, s->id);
+
+		if (!s->voter) {
+			continue;
+		}
+		voters++;
+		if (progress != NULL) {
+			stopped += progress_has_stopped(progress);
+		} else {
+			away += state_session_of_node(n->state, s->id) == NULL ||
+				reach_has_fault(n, node_leader(n), s->id, LINK_FAULT_DOWN);
+		}
+	}
+	return stopped > 0 && 2 * (stopped + away) >= voters;
+}
+
 enum core_problem problems_obstacle(const struct node *n)
 {
 	if (n->o.client && n->link.server == 0) {
@@ -203,7 +228,10 @@ enum core_problem problems_obstacle(const struct node *n)
 	if (!node_lives(n)) {
 		return PROBLEM_NO_SESSION;
 	}
-	return hangs_stop_all_work(n) ? PROBLEM_REQUESTS_HANG : PROBLEMS_;
+	if (hangs_stop_all_work(n)) {
+		return PROBLEM_REQUESTS_HANG;
+	}
+	return too_few_store(n) ? PROBLEM_NOT_STORING : PROBLEMS_;
 }
 
 enum core_problem core_obstacle(struct core *c)

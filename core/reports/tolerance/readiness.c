@@ -153,6 +153,9 @@ const char *core_why_unready(struct core *c)
 	if (obstacle == PROBLEM_REQUESTS_HANG) {
 		return "requests hang on this node: see 'coordctl status'";
 	}
+	if (obstacle == PROBLEM_NOT_STORING) {
+		return "no majority of the voters stores changes: see 'coordctl status'";
+	}
 	if (!n->o.client && core_problem_detail(c, PROBLEM_DIR_REMOVED) != NULL) {
 		return "the data directory of this node is gone or incomplete: see 'coordctl "
 		       "status'";

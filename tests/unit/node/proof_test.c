@@ -170,6 +170,7 @@ static void assert_all_well(struct world *w)
 				fail_msg("%s", ((const struct problem *)found.at[0].object)->text);
 			}
 			problems_fini(&found);
+			assert_int_equal(core_obstacle(core_at(w, id)), PROBLEMS_);
 			assert_int_equal(readiness_tolerance(node_at(w, id)), story.n_voters / 2);
 		}
 	}
@@ -216,6 +217,7 @@ static bool is_ready(struct world *w, uint64_t id)
 
 static void assert_noticed(struct world *w, uint64_t id, uint64_t broken_ms, uint64_t led_ms)
 {
+	assert_int_equal(core_obstacle(core_at(w, id)), PROBLEMS_);
 	if (broken_ms >= UNCOUNTED_MS) {
 		assert_int_equal(readiness_tolerance(node_at(w, id)), story.n_voters / 2 - 1);
 	}
@@ -336,6 +338,61 @@ static void ordinary_days_raise_nothing(void **state)
 	for_each_seed(story_of_an_ordinary_day);
 }
 
+static void assert_blocked(struct world *w, bool blocked)
+{
+	for (uint64_t id = 1; id < NODES_MAX; id++) {
+		if (w->boxes[id].node != NULL) {
+			assert_int_equal(core_obstacle(core_at(w, id)) != PROBLEMS_, blocked);
+			assert_true(!blocked || core_why_unready(core_at(w, id)) != NULL);
+		}
+	}
+}
+
+static void live_blocked(struct world *w, uint64_t ms, bool blocked)
+{
+	for (const uint64_t end = w->now + ms; w->now < end; pass_coarsely(w, STEP_MS)) {
+		assert_blocked(w, blocked);
+	}
+}
+
+/* The leader and the client's server keep running. */
+static void lose_voter(struct world *w, bool may_die)
+{
+	uint64_t id;
+
+	do {
+		id = draw_voter_but(0, 0);
+	} while (w->boxes[id].node == NULL || w->boxes[id].disk_hangs);
+	if (may_die && id > 2 && draw(2) == 0) {
+		crash(w, id);
+	} else {
+		w->boxes[id].disk_hangs = true;
+	}
+}
+
+/* No machine has a request of its own that could hang. */
+static void story_of_a_majority_that_stores_nothing(struct world *w)
+{
+	const uint64_t hangs_at = draw(story.n_voters / 2 + 1);
+
+	for (uint64_t lost = 0; lost <= story.n_voters / 2; lost++) {
+		live_blocked(w, draw(2) * (PROBLEM_MS + 2000), false);
+		lose_voter(w, lost != hangs_at);
+	}
+	pass_coarsely(w, PROBLEM_MS);
+	live_blocked(w, PROBLEM_MS, true);
+	for (uint64_t id = 1; id <= story.n_voters; id++) {
+		w->boxes[id].disk_hangs = false;
+	}
+	pass_coarsely(w, 3000);
+	live_blocked(w, PROOF_IDLE_MS, false);
+}
+
+static void all_machines_are_blocked_while_no_majority_stores_entries(void **state)
+{
+	for_each_seed(story_of_a_majority_that_stores_nothing);
+}
+
 /* --- single cases -------------------------------------------------------------------------- */
 
 static uint64_t last_index(struct world *w)
@@ -426,6 +483,7 @@ int main(void)
 		cmocka_unit_test(
 			a_server_that_stores_nothing_is_noticed_in_time_whatever_the_cause),
 		cmocka_unit_test(ordinary_days_raise_nothing),
+		cmocka_unit_test(all_machines_are_blocked_while_no_majority_stores_entries),
 		cmocka_unit_test(an_idle_cluster_writes_one_entry_in_ten_seconds),
 		cmocka_unit_test(all_callers_of_all_servers_share_their_entries),
 		cmocka_unit_test(a_proof_from_before_the_call_does_not_count),
