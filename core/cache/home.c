@@ -411,7 +411,9 @@ static void busy_tick(struct node *n, struct home_line *h)
 	if (may_lend(n, h)) {
 		put_writers_first(h);
 	}
-	if (n->caches->rebuilt) { /* else a member is silent, which reports show anyway */
+	/* Before the rebuild a member is silent, which reports show anyway. Without a lease, the
+	 * line may have another home. */
+	if (n->caches->rebuilt && node_lives(n)) {
 		stall_report(n, h, unlisted != 0 ? unlisted : holder_in_way(h));
 	}
 }

@@ -300,6 +300,20 @@ static void all_nodes_know_of_a_long_wait_while_it_lasts(void **state)
 	assert_stalls(s, 0);
 }
 
+/* The home does not learn that the line has another home now, where the wait has ended. */
+static void a_home_that_hears_nothing_blames_nobody(void **state)
+{
+	struct scene *s = *state;
+
+	writer_waits(s);
+	for (uint64_t id = 1; id <= 5; id++) {
+		s->w->cut[id][s->home] = id != s->home;
+	}
+	pass(s->w, 4 * TTL_MS);
+	assert_answer(&s->write, ST_OK);
+	assert_stalls(s, 0);
+}
+
 #define scene_test(test) cmocka_unit_test_setup_teardown(test, scene_setup, scene_teardown)
 
 int main(void)
@@ -317,6 +331,7 @@ int main(void)
 		scene_test(a_removal_outwaits_a_dead_home),
 		scene_test(a_removal_gives_up_without_a_majority),
 		scene_test(all_nodes_know_of_a_long_wait_while_it_lasts),
+		scene_test(a_home_that_hears_nothing_blames_nobody),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
