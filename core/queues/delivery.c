@@ -167,6 +167,10 @@ static void leave(struct node *n, struct delivery *d)
 	struct delivery **list = list_of(d);
 
 	DL_DELETE(*list, d);
+	/* The worker may have asked long ago. After a timeout, it may hang. */
+	if (d->state == DELIVERY_FLIES && !d->ahead && !d->overdue) {
+		counts_note_reader(n, d->of->queue);
+	}
 	if (d->state == DELIVERY_FLIES && *list == NULL) {
 		heap_remove(&n->queues->timeouts, &d->of->timeout);
 	}

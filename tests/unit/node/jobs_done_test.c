@@ -340,6 +340,37 @@ static void a_worker_that_never_waits_is_a_worker(void **state)
 	world_free(d.w);
 }
 
+/* As a service that exits after each failure, and is started again. It may have waited long for
+ * its job. */
+static void a_worker_that_is_away_between_its_jobs_is_a_worker(void **state)
+{
+	for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+		struct day d;
+
+		begin(&d, seed);
+		set_attr(d.w, &(struct core_queue_attr){.backoff_ms = draw(&d, 3) * WORRY_MS},
+			CORE_QUEUE_SET_BACKOFF);
+		break_workers(&d);
+		d.n_workers = 1;
+		d.takes_jobs = true;
+		d.says_it_is_there = false;
+		d.never_waits = draw(&d, 4) == 0;
+		d.run_max_ms = d.never_waits ? 0 : d.run_max_ms;
+		d.rest_max_ms = WORRY_MS * 3 / 4;
+		push_jobs(&d, 1 + draw(&d, 2) * draw(&d, 20));
+		for (const uint64_t end_ms = d.w->now + 8 * WORRY_MS; d.w->now < end_ms;) {
+			step(&d);
+			for (uint64_t id = 1; id <= CLIENT; id++) {
+				if (reports(d.w, id, "nobody reads it")) {
+					fail_msg("seed %" PRIu64 ": machine %" PRIu64, seed, id);
+				}
+			}
+		}
+		expect_alarm(&d, true);
+		world_free(d.w);
+	}
+}
+
 /* The workers end their jobs at the timeout as `coordctl queue run` does, or leave that to coordd.
  */
 static void time_out(struct day *d, bool by_workers)
@@ -530,6 +561,7 @@ int main(void)
 		cmocka_unit_test(a_slow_rate_only_delays_that_problem),
 		cmocka_unit_test(failures_at_a_slow_rate_are_only_a_warning),
 		cmocka_unit_test(a_worker_that_never_waits_is_a_worker),
+		cmocka_unit_test(a_worker_that_is_away_between_its_jobs_is_a_worker),
 		cmocka_unit_test(jobs_that_hang_are_a_warning_from_their_first_timeout_on),
 		cmocka_unit_test(a_snapshot_keeps_whether_a_job_has_succeeded_since_a_setback),
 		cmocka_unit_test(runs_that_are_always_interrupted_are_a_problem_in_the_end),
