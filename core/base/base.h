@@ -98,6 +98,7 @@ struct node {
 	bool low_space;     /* the log uses its reserve */
 	uint64_t disk_free; /* bytes; `disk_size` 0: not known yet */
 	uint64_t disk_size;
+	bool lacks_inodes;
 	const char *takeover; /* how it has ended, as in the log; NULL: there was none */
 	struct disk_quota disk_quota;
 	struct {

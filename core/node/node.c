@@ -797,10 +797,11 @@ void node_low_space(struct node *n, bool low)
 	}
 }
 
-void node_disk_space(struct node *n, uint64_t free_bytes, uint64_t bytes)
+void node_disk_space(struct node *n, uint64_t free_bytes, uint64_t bytes, bool lacks_inodes)
 {
 	n->disk_free = free_bytes;
 	n->disk_size = bytes;
+	n->lacks_inodes = lacks_inodes;
 	disk_queues_measured(n);
 }
 

@@ -67,7 +67,7 @@ void node_ends_without_room(struct node *n);
 /* Has the member a session, has it caught up, and is it reached? */
 bool node_member_is_live(const struct node *n, uint64_t member);
 /* For reports: the room on the disk of the data directory. */
-void node_disk_space(struct node *n, uint64_t free_bytes, uint64_t bytes);
+void node_disk_space(struct node *n, uint64_t free_bytes, uint64_t bytes, bool lacks_inodes);
 /* For the metrics: what the process has allocated, and what is resident. */
 void node_memory(struct node *n, uint64_t heap_bytes, uint64_t resident_bytes);
 void node_snap_written(

@@ -136,13 +136,15 @@ uint64_t conditions_inotify_lag_ms(const struct node *n)
 
 static void refresh_disk(struct node *n)
 {
-	const bool full = n->low_space || (n->disk_size != 0 && n->disk_free < DISK_FULL_BYTES);
+	const bool full = n->low_space || n->lacks_inodes ||
+			  (n->disk_size != 0 && n->disk_free < DISK_FULL_BYTES);
+	const char *cause = n->lacks_inodes ? "no inode is free" : "";
 	const bool filling =
 		n->disk_free < MIN(DISK_FILLING_BYTES, n->disk_size / DISK_FILLING_PARTS);
 	char text[DETAIL_BYTES];
 
 	(void)snprintf(text, sizeof text, "%" PRIu64 " MiB are free", n->disk_free >> 20);
-	put(n, PROBLEM_DISK_FULL, full ? "" : NULL);
+	put(n, PROBLEM_DISK_FULL, full ? cause : NULL);
 	put(n, PROBLEM_DISK_FILLING, filling && !full ? text : NULL);
 }
 

@@ -103,7 +103,7 @@ static const struct problem_row rows[PROBLEMS_] = {
 	[PROBLEM_DISK_FULL] = {"disk_full", "disk", "node", PROBLEM_CRITICAL, SEEN_BY_MACHINE,
 		"CoordfsDiskLow", "0s", "the disk with the data is full: changes may be refused",
 		"make room on that disk, but delete nothing below --dir",
-		.cause = "a node uses its reserve, or has less than 1 MiB free",
+		.cause = "a node uses its reserve, or has less than 1 MiB or no inode free",
 		.see = "guide/troubleshoot.md#the-disk-is-full"},
 	[PROBLEM_DISK_FILLING] = {"disk_filling", "disk", "node", PROBLEM_WARNING, SEEN_BY_MACHINE,
 		"CoordfsDiskFilling", "5m", "the disk with the data is almost full",

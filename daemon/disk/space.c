@@ -3,8 +3,6 @@
  */
 #include "daemon/disk/space.h"
 
-#include <stdbool.h>
-
 #include "include/coordfs/util.h"
 
 #define EVERY_MS 5000u /* arbitrary */
@@ -44,7 +42,9 @@ static void on_measured(uv_fs_t *request)
 		return;
 	}
 	if (request->result == 0) { /* else the last figures stay */
-		s->measured(s->ctx, st->f_bavail * st->f_bsize, st->f_blocks * st->f_bsize);
+		/* A file system without a limit, such as btrfs, reports 0 of 0 inodes. */
+		s->measured(s->ctx, st->f_bavail * st->f_bsize, st->f_blocks * st->f_bsize,
+			st->f_files != 0 && st->f_ffree == 0);
 	}
 	uv_fs_req_cleanup(request);
 }

@@ -241,9 +241,9 @@ static void on_before_poll(uv_prepare_t *handle)
 	}
 }
 
-static void on_space(void *ctx, uint64_t free_bytes, uint64_t bytes)
+static void on_space(void *ctx, uint64_t free_bytes, uint64_t bytes, bool lacks_inodes)
 {
-	node_disk_space(((struct server *)ctx)->node, free_bytes, bytes);
+	node_disk_space(((struct server *)ctx)->node, free_bytes, bytes, lacks_inodes);
 }
 
 static uint64_t find_trial(const struct server *s, enum secret_trial trial)

@@ -76,6 +76,26 @@ a_frozen_disk_does_not_block_the_node() {
 	wait_until 20 report_on "$cluster/node2" readyz
 }
 
+mc_inodes() { "$SOURCE/mount-cluster.sh" "$1" --dir "$work/inodes" "${@:2}"; }
+
+# A tmpfs with nr_inodes=0 has no limit, and reports 0 free inodes, as btrfs does.
+a_disk_without_a_free_inode_is_full() {
+	local disk=$work/inodes/node1 other=$work/inodes/node2
+
+	mkdir -p "$disk" "$other"
+	mount -t tmpfs -o nr_inodes=200 none "$disk"
+	mount -t tmpfs -o nr_inodes=0 none "$other"
+	mc_inodes up -n 3 --port $((port + 8)) --http-port $((port + 24))
+	expect_failure touch "$disk"/ballast{1..200}
+	appears "$other" disk_full 'disk: on node 1, .* is full.*: no inode is free'
+	expect_failure report_on "$other" readyz
+	rm "$disk"/ballast*
+	goes "$other" disk_full
+	mc_inodes down
+	wait_until 5 umount "$disk"
+	wait_until 5 umount "$other"
+}
+
 mc_ext4() { "$SOURCE/mount-cluster.sh" "$1" --dir "$work/ext4" "${@:2}"; }
 
 # On a full disk, a node takes a write that does not end for one that waits for room. So only the leader can tell.
@@ -143,6 +163,7 @@ the_file_systems_are_left_by_all() {
 run_cases \
 	each_node_comes_back_with_what_was_committed \
 	a_frozen_disk_does_not_block_the_node \
+	a_disk_without_a_free_inode_is_full \
 	a_full_disk_that_freezes_stores_nothing \
 	a_node_on_a_full_btrfs_goes_on \
 	the_file_systems_are_left_by_all

@@ -10,7 +10,7 @@
 
 #include "daemon/disk/space.h"
 
-static void count_call(void *calls, uint64_t free_bytes, uint64_t bytes)
+static void count_call(void *calls, uint64_t free_bytes, uint64_t bytes, bool lacks_inodes)
 {
 	++*(unsigned *)calls;
 }

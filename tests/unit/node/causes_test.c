@@ -110,12 +110,13 @@ static void each_fault_of_the_disk_is_reported(void **state)
 	static const struct {
 		enum core_problem what;
 		const char *text;
-		bool low_space;
+		bool low_space, lacks_inodes;
 		uint64_t size, free;
 		struct damage_report damage;
 	} faults[] = {
 		{PROBLEM_DISK_FULL, "", .low_space = true},
 		{PROBLEM_DISK_FULL, "", .size = 9000 * MIB, .free = MIB - 1},
+		{PROBLEM_DISK_FULL, ": no inode is free", .lacks_inodes = true},
 		{PROBLEM_DISK_FILLING, "255 MiB are free", .size = 9000 * MIB, .free = 255 * MIB},
 		{PROBLEM_DISK_FILLING, "24 MiB are free", .size = 100 * MIB, .free = 24 * MIB},
 		{PROBLEM_DAMAGE, "1 place in backlog/\"", .damage.chunks = 1},
@@ -126,6 +127,7 @@ static void each_fault_of_the_disk_is_reported(void **state)
 
 	for (size_t i = 0; i < ARRAY_SIZE(faults); i++) {
 		n->low_space = faults[i].low_space;
+		n->lacks_inodes = faults[i].lacks_inodes;
 		n->disk_size = faults[i].size;
 		n->disk_free = faults[i].free;
 		n->damage = faults[i].damage;
