@@ -6,6 +6,7 @@ common_sources = files(
   'guesses.c',
   'libcurl.c',
   'lookup.c',
+  'lossy_stderr.c',
   'proc_stat.c',
   'reserve.c',
   'roles.c',

@@ -32,7 +32,6 @@ ctl_sources = files(
   'cron/follower.c',
   'cron/history.c',
   'cron/mail.c',
-  'cron/messages.c',
   'cron/notify.c',
   'cron/outage.c',
   'cron/owner.c',

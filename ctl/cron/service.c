@@ -12,18 +12,19 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/lossy_stderr.h"
 #include "ctl/cron/check.h"
 #include "ctl/cron/plan/copies.h"
 #include "ctl/cron/hash.h"
-#include "ctl/cron/messages.h"
 #include "ctl/run/signals.h"
 #include "include/coordfs/clock.h"
 
 /* Between two polls of the file. It is read when two polls agree, so not while it is written. */
 #define LOOK_MS 1000u
-#define AGAIN_MS 5000u    /* after a child has failed; arbitrary */
-#define REFUSAL_MAX_S 5u  /* to report a wrong file at the start; arbitrary */
-#define SIGN_OFF_MAX_S 3u /* otherwise the others notice the stop when the post ends */
+#define AGAIN_MS 5000u       /* after a child has failed; arbitrary */
+#define MESSAGE_WAIT_MS 1000 /* for room on standard error; arbitrary */
+#define REFUSAL_MAX_S 5u     /* to report a wrong file at the start; arbitrary */
+#define SIGN_OFF_MAX_S 3u    /* otherwise the others notice the stop when the post ends */
 /* A task is the index of a job for its turn, that plus the number of jobs for its notifier, or: */
 #define FOLLOWER SIZE_MAX
 #define OUTAGE (SIZE_MAX - 1)
@@ -493,7 +494,7 @@ int ctl_cron(const struct ctl *ctl)
 	int ends[2];
 
 	if (!ctl->checks) {
-		cron_drop_stalled_messages();
+		lossy_stderr_begin(_IONBF, MESSAGE_WAIT_MS);
 	}
 	if (!cron_load(&tab, path)) {
 		/* A mistyped command, as in `cron lsit`, is no problem of the cluster. */

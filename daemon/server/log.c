@@ -12,6 +12,7 @@
 
 #include "common/crash_log.h"
 #include "common/format.h"
+#include "common/lossy_stderr.h"
 #include "include/coordfs/clock.h"
 
 static const struct {
@@ -44,7 +45,7 @@ static bool is_journal(const char *stream)
 
 void log_open(void)
 {
-	(void)setvbuf(stderr, NULL, _IOLBF, 4096); /* lines of several threads stay whole */
+	lossy_stderr_begin(_IOLBF, 0); /* lines of several threads stay whole */
 	to_journal = is_journal(getenv("JOURNAL_STREAM"));
 }
 
