@@ -440,21 +440,22 @@ static int report_stuck(const struct worker *w)
 	return CTL_FAILED;
 }
 
-/* The reader of standard output has gone, so each further job that prints would fail too. */
-static bool is_unread(void)
+/* The reader of a stream has gone, so each further job that prints would fail too. */
+static bool is_unread(const struct worker *w)
 {
 	struct pollfd out = {.fd = STDOUT_FILENO};
 
-	return poll(&out, 1, 0) > 0;
+	return poll(&out, 1, 0) > 0 || stderr_copy_has_ended(w->errors);
 }
 
 static int report_unread(const struct worker *w)
 {
 	(void)signal(SIGPIPE, SIG_IGN); /* standard error may be the same pipe */
 	(void)fprintf(stderr,
-		"coordctl: %s: message %s has failed, and nobody reads standard output any more: "
+		"coordctl: %s: message %s has failed, and nobody reads standard %s any more: "
 		"this worker ends\n",
-		w->message.queue, w->message.id);
+		w->message.queue, w->message.id,
+		stderr_copy_has_ended(w->errors) ? "error" : "output");
 	return CTL_FAILED;
 }
 
@@ -505,7 +506,7 @@ static int work(struct worker *w)
 		if (end.stop_signal != 0 || (w->ctl->once && end.outcome != RUN_NOT_HELD)) {
 			return job_status;
 		}
-		if ((verdict == VERDICT_FAILED || verdict == VERDICT_DEAD) && is_unread()) {
+		if ((verdict == VERDICT_FAILED || verdict == VERDICT_DEAD) && is_unread(w)) {
 			return report_unread(w);
 		}
 		if (is_stuck(w, verdict)) {

@@ -202,7 +202,15 @@ static void stand_in(struct keeper_setup *s)
 
 /* --- one run --------------------------------------------------------------------------- */
 
-static void start_keeper(struct keeper_setup *s, struct run_series *series)
+static void forget_keeper(struct run_series *series)
+{
+	(void)close(series->link);
+	cgroup_fini(&series->cgroup);
+	(void)munmap(TAKE(series->report), sizeof *series->report);
+}
+
+/* false: it cannot be started, and a message has said why. */
+static bool start_keeper(struct keeper_setup *s, struct run_series *series)
 {
 	int link[2];
 	pid_t keeper;
@@ -210,20 +218,21 @@ static void start_keeper(struct keeper_setup *s, struct run_series *series)
 	cgroup_init(&s->cgroup);
 	s->report = ctl_shared(sizeof *s->report);
 	(void)ctl_need(socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, link));
-	keeper = ctl_need(fork());
+	keeper = fork();
+	if (keeper < 0) {
+		(void)fprintf(stderr, "coordctl: cannot start a process: %s\n", strerror(errno));
+	}
 	s->link = link[keeper == 0];
 	(void)close(link[keeper != 0]);
 	if (keeper == 0) {
 		keeper_main(s);
 	}
 	*series = (struct run_series){s->report, keeper, s->link, s->cgroup, series->witness};
-}
-
-static void forget_keeper(struct run_series *series)
-{
-	(void)close(series->link);
-	cgroup_fini(&series->cgroup);
-	(void)munmap(TAKE(series->report), sizeof *series->report);
+	if (keeper < 0) {
+		cgroup_remove(&series->cgroup);
+		forget_keeper(series);
+	}
+	return keeper > 0;
 }
 
 void run_series_end(struct run_series *series)
@@ -260,8 +269,11 @@ static struct run_end run_with_keeper(struct keeper_setup *s, struct run_series 
 	if (series->report != NULL && !series_hand_over(s)) {
 		forget_keeper(series);
 	}
-	if (series->report == NULL) {
-		start_keeper(s, series);
+	if (series->report == NULL && !start_keeper(s, series)) {
+		children_fini(&s->older);
+		end = (struct run_end){.outcome = RUN_NOT_STARTED, .status = CTL_FAILED};
+		settle_here(s->run, &end);
+		return end;
 	}
 	stop_signal = attend(s, series->keeper);
 	if (s->report->progress < KEEPER_WAITS) {

@@ -194,6 +194,11 @@ bool stderr_copy_has_lost_output(const struct stderr_copy *s)
 	return s->has_failed && !s->may_lose;
 }
 
+bool stderr_copy_has_ended(const struct stderr_copy *s)
+{
+	return poll(&(struct pollfd){.fd = s->pipe}, 1, 0) > 0;
+}
+
 bool stderr_copy_has_failed(const struct stderr_copy *s)
 {
 	return s->has_failed;

@@ -25,6 +25,8 @@ bool stderr_redirect(const struct stderr_copy *s);
 void stderr_copy_settle(const struct stderr_copy *s);
 /* Wait in the same way if standard output is copied. Has a write of the copy failed? */
 bool stderr_copy_has_lost_output(const struct stderr_copy *s);
+/* Was the process that copies killed? */
+bool stderr_copy_has_ended(const struct stderr_copy *s);
 /* Has a write failed, also one that is no failure of the command? */
 bool stderr_copy_has_failed(const struct stderr_copy *s);
 /* After the last command: wait until the processes that it has left have closed their output. A

@@ -20,6 +20,39 @@ a_command_that_cannot_start_ends_the_worker() {
 	expect_equal 1 "$(deliveries tool)" "deliveries"
 }
 
+# At each limit, another of the worker's processes is the first that cannot be started.
+a_worker_that_cannot_fork_counts_no_failure() {
+	local limit=1 user=$((2000000000 + $$)) # has no other process
+	[ "$(id -u)" = 0 ] || skip "not root"
+	! ldd "$BUILD/coordctl" | grep -E 'lib[at]san' || skip "the sanitizer needs threads of its own"
+	in_new_dir
+	ctl queue push forks job
+	until setpriv --ruid $user --bounding-set -sys_resource,-sys_admin prlimit --nproc=$limit \
+		coordctl queue run -1 -w $((10 * SLOW)) forks -- printenv COORDFS_DELIVERIES >got; do
+		limit=$((limit + 1))
+		[ $limit -lt 30 ]
+	done
+	[ $limit -gt 2 ]
+	lines_are got 1
+}
+
+a_worker_whose_copier_was_killed_ends_at_a_failure() {
+	local worker copier
+	in_new_dir
+	ctl queue set --max-deliveries 5 copierless
+	coordctl queue run copierless -- sh -c 'echo >>ran; echo done >&2' 2>said &
+	worker=$!
+	wait_until 10 pgrep -P $worker -x coordfs-stderr
+	copier=$(pgrep -P $worker -x coordfs-stderr)
+	kill -KILL "$copier"
+	wait_until 10 is_gone "$copier"
+	ctl queue push copierless a b c
+	wait_until 10 is_gone $worker
+	expect_status 125 wait $worker
+	grep 'this worker ends' said
+	expect_equal 1 "$(wc -l <ran)" "runs"
+}
+
 pauses_grow_with_the_failures() {
 	in_new_dir
 	ctl queue set --max-deliveries 1 fails
@@ -499,6 +532,8 @@ run_cases \
 	lines_of_a_job_are_written_whole \
 	a_job_whose_output_is_lost_has_failed \
 	a_worker_whose_reader_has_gone_ends_at_a_failure \
+	a_worker_whose_copier_was_killed_ends_at_a_failure \
+	a_worker_that_cannot_fork_counts_no_failure \
 	line_appends_a_newline \
 	a_job_is_one_argument_and_meets_no_shell \
 	a_job_that_is_no_argument_dies_and_the_worker_goes_on \
