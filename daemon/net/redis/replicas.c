@@ -226,14 +226,15 @@ bool redis_replica_is_double(const struct redis_replicas *set, const struct redi
 static bool is_forgotten(
 	const struct redis_replicas *set, const struct redis_replica *r, uint64_t now_ms)
 {
+	const bool has_expired = !set->unconfirmed && now_ms >= r->seen_ms + REPLICA_FORGET_MS;
+
 	if (r->listed) {
 		return false;
 	}
 	if (is_listed_elsewhere(set, r)) {
 		return r->dead || r->is_sure;
 	}
-	return r->dead &&
-	       (now_ms >= r->seen_ms + REPLICA_FORGET_MS || redis_replica_has_twin(set, r));
+	return r->dead && (has_expired || redis_replica_has_twin(set, r));
 }
 
 /* true: a replica is dead from now on. */
@@ -247,7 +248,7 @@ static bool find_dead(struct redis_replicas *set, uint64_t now_ms)
 		any_follows = any_follows || follows(r, now_ms);
 	}
 	LL_FOREACH_SAFE (set->all, r, next) {
-		if (r->dead || !any_follows || follows(r, now_ms)) {
+		if (r->dead || !any_follows || set->unconfirmed || follows(r, now_ms)) {
 			r->failed_ms = 0;
 		} else if (r->failed_ms == 0) {
 			r->failed_ms = now_ms;
@@ -267,17 +268,19 @@ static void sum_up(struct redis_replicas *set, uint64_t now_ms)
 {
 	const struct redis_replica *r;
 	size_t following = 0;
+	bool any_dead = false;
 
 	set->needed = 0;
 	set->confirmed = set->master_offset;
 	LL_FOREACH (set->all, r) {
+		any_dead = any_dead || r->dead;
 		if (!r->dead) {
 			set->needed++;
 			set->confirmed = MIN(set->confirmed, r->offset);
 			following += follows(r, now_ms);
 		}
 	}
-	set->follow = following > 0 && following == set->needed;
+	set->follow = following > 0 && following == set->needed && !(any_dead && set->unconfirmed);
 }
 
 bool redis_replicas_update(

@@ -14,6 +14,9 @@
  * Puts do not wait for a dead replica, so it falls behind, and can still be promoted. It is
  * remembered until nothing has been seen of it for REPLICA_FORGET_MS.
  *
+ * While the Sentinels do not confirm the master, they may have promoted any replica that the node
+ * cannot reach. So no replica dies or is forgotten, and a dead one holds up puts as if it failed.
+ *
  * ROLE lists a replica only after its full sync. One that is known earlier begins as dead.
  *
  * A master lists connections by their addresses. Those that lead to one run_id are one replica.
@@ -67,11 +70,12 @@ struct redis_replicas {
 	struct redis_replica *all; /* utlist; owned */
 	bool recorded;             /* paired.c has written them down */
 	uint64_t acked;            /* the last acknowledged put comes after this offset */
+	bool unconfirmed;          /* too few Sentinels name the master (sentinel.c) */
 	/* By the last redis_replicas_update(): */
 	uint64_t master_offset;
 	size_t needed;      /* how many are not dead */
 	uint64_t confirmed; /* the offset that each of these has */
-	bool follow;        /* there is one, and none of these fails */
+	bool follow;        /* there is one, none of these fails, and the others may be left out */
 };
 
 /* Are both known, and the same? */

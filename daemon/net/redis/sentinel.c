@@ -105,6 +105,20 @@ static void ask(struct redis_sentinel *s)
 	}
 }
 
+/* Do the last answers of the Sentinels confirm the master? There must be a master. */
+static bool has_enough_votes(const struct redis *r)
+{
+	const size_t votes = votes_for(r, r->map.links->addr);
+	const struct redis_sentinel *s;
+	size_t listed = 0, answering = 0;
+
+	LL_FOREACH (r->sentinels, s) {
+		listed++;
+		answering += counts(s);
+	}
+	return 2 * votes >= listed && 2 * votes > answering;
+}
+
 void redis_sentinels_tick(struct redis *r)
 {
 	uint64_t now_ms = uv_now(r->loop);
@@ -116,12 +130,14 @@ void redis_sentinels_tick(struct redis *r)
 			ask(s);
 		}
 	}
+	if (r->sentinels != NULL && r->map.links != NULL) {
+		r->map.links->replicas.unconfirmed = !has_enough_votes(r);
+	}
 }
 
 bool redis_sentinels_confirm(struct redis *r, uint64_t since_ms)
 {
 	struct redis_sentinel *s;
-	size_t listed = 0, answering = 0, votes;
 	bool all = true;
 
 	if (r->sentinels == NULL) {
@@ -132,9 +148,6 @@ bool redis_sentinels_confirm(struct redis *r, uint64_t since_ms)
 			all = false;
 			ask(s);
 		}
-		listed++;
-		answering += counts(s);
 	}
-	votes = votes_for(r, r->map.links->addr);
-	return all && 2 * votes >= listed && 2 * votes > answering;
+	return all && has_enough_votes(r);
 }

@@ -124,6 +124,41 @@ static void a_replica_that_stays_away_is_forgotten(void **state)
 	assert_null(set.all->next);
 }
 
+/* Replica b may be the master on the other side of a partition. */
+static void no_replica_of_an_unconfirmed_master_dies(void **state)
+{
+	CLEANUP(redis_replicas_fini) struct redis_replicas set = {0};
+
+	list_at(&set, 1, "a9b9");
+	list_at(&set, 2, "a9");
+	set.unconfirmed = true;
+	list_at(&set, 6, "a9");
+	list_at(&set, 99, "a9");
+	assert_false(set.follow);
+	assert_int_equal(set.needed, 2);
+	set.unconfirmed = false;
+	list_at(&set, 100, "a9");
+	list_at(&set, 114, "a9");
+	assert_false(set.follow);
+	list_at(&set, 115, "a9");
+	assert_true(set.follow);
+}
+
+static void an_unconfirmed_master_needs_its_dead_replica_however_long(void **state)
+{
+	CLEANUP(redis_replicas_fini) struct redis_replicas set = {0};
+	const uint64_t later = 2 * REPLICA_FORGET_MS / 1000;
+
+	(void)leave_behind(&set);
+	set.unconfirmed = true;
+	list_at(&set, 18, "a9");
+	assert_false(set.follow);
+	list_at(&set, later, "a9");
+	assert_false(set.follow);
+	list_at(&set, later + 1, "a9b9");
+	assert_true(set.follow);
+}
+
 static void a_new_replica_has_time_to_catch_up(void **state)
 {
 	CLEANUP(redis_replicas_fini) struct redis_replicas set = {0};
@@ -241,6 +276,8 @@ int main(void)
 		cmocka_unit_test(each_replica_that_may_take_over_is_needed),
 		cmocka_unit_test(a_replica_is_behind_until_it_has_the_last_put),
 		cmocka_unit_test(a_replica_that_stays_away_is_forgotten),
+		cmocka_unit_test(no_replica_of_an_unconfirmed_master_dies),
+		cmocka_unit_test(an_unconfirmed_master_needs_its_dead_replica_however_long),
 		cmocka_unit_test(a_new_replica_has_time_to_catch_up),
 		cmocka_unit_test(a_second_connection_makes_no_second_replica),
 		cmocka_unit_test(a_new_address_makes_no_second_replica),

@@ -894,6 +894,70 @@ static void a_miss_does_not_count_by_the_word_of_a_minority_of_sentinels(void **
 	AWAIT(f, f->n_missing == 1);
 }
 
+/* Only the first of three Sentinels answers, and server 0 has one replica that follows. */
+static void use_a_minority_of_sentinels(struct fixture *f)
+{
+	struct server *master = &f->servers[0], *sentinels = &f->servers[2];
+
+	says(master, "ROLE", WITH_A_REPLICA);
+	says(master, "WAIT", ":1\r\n");
+	for (size_t i = 0; i < 3; i++) {
+		says(&sentinels[i], "ROLE", i == 0 ? A_SENTINEL : "-ERR not reached\r\n");
+		names(&sentinels[i], master);
+	}
+	(void)snprintf(f->url, sizeof f->url, "redis+sentinel://%s,%s,%s/main", sentinels[0].addr,
+		sentinels[1].addr, sentinels[2].addr);
+	use_url(f);
+}
+
+static void record_a_dead_replica(const struct fixture *f, const struct server *master)
+{
+	FILE *file = fopen(FORMAT(64, "%s/redis-replicated", f->dir), "w");
+
+	assert_non_null(file);
+	assert_true(fprintf(file, "%s\n%s b:0 run dead\n", master->addr, master->addr) > 0);
+	assert_int_equal(fclose(file), 0);
+}
+
+/* The other Sentinels may have promoted the replica. */
+static void a_master_that_lacks_a_replica_needs_the_word_of_the_sentinels(void **state)
+{
+	struct fixture *f = *state;
+	struct server *second = &f->servers[3];
+
+	record_a_dead_replica(f, &f->servers[0]);
+	use_a_minority_of_sentinels(f);
+	put(f, 1);
+	AWAIT(f, f->n_put[1] == 1 || f->refusal == ST_BUSY);
+	assert_int_equal(f->n_put[1], 0);
+	assert_int_equal(redis_state(f->redis), STORE_UNREPLICATED);
+
+	says(second, "ROLE", A_SENTINEL);
+	AWAIT(f, redis_state(f->redis) == STORE_READY);
+	put(f, 2);
+	AWAIT(f, f->n_put[2] == 1);
+
+	names(second, &f->servers[1]); /* a tie */
+	AWAIT(f, redis_state(f->redis) == STORE_UNREPLICATED);
+}
+
+static void a_master_with_all_its_replicas_needs_no_sentinel(void **state)
+{
+	struct fixture *f = *state;
+
+	use_a_minority_of_sentinels(f);
+	put(f, 1);
+	AWAIT(f, f->n_put[1] == 1);
+	says(&f->servers[2], "ROLE", "-ERR not reached\r\n");
+	says(&f->servers[2], "SENTINEL", "-DENIED it closes the connection\r\n");
+	AWAIT(f, traces(f, "store.lost") == 1);
+	await_answers(f, "ROLE", 1);
+	put(f, 2);
+	AWAIT(f, f->n_put[2] == 1);
+	assert_int_equal(f->refusal, ST_OK);
+	assert_int_equal(redis_state(f->redis), STORE_READY);
+}
+
 /* --- servers that cannot be relied on ------------------------------------------------------- */
 
 static void what_a_crash_would_lose_is_told(void **state)
@@ -1056,6 +1120,11 @@ int main(void)
 		cmocka_unit_test_setup_teardown(
 			a_miss_does_not_count_by_the_word_of_a_minority_of_sentinels, setup,
 			teardown),
+		cmocka_unit_test_setup_teardown(
+			a_master_that_lacks_a_replica_needs_the_word_of_the_sentinels, setup,
+			teardown),
+		cmocka_unit_test_setup_teardown(
+			a_master_with_all_its_replicas_needs_no_sentinel, setup, teardown),
 	};
 
 	(void)signal(SIGPIPE, SIG_IGN); /* as the daemon does */
