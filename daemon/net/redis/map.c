@@ -302,11 +302,31 @@ void redis_map_tick(struct redis *r)
 	}
 }
 
+/* Could the masters that the node does not reach elect a replica? A master that is cut off with the
+ * node takes writes until its node timeout has passed, which can be after REPLICA_DEAD_MS. */
+static bool misses_most_masters(const struct redis *r)
+{
+	const struct redis_link *l;
+	size_t masters = 0, reached = 0;
+
+	DL_FOREACH (r->map.links, l) {
+		if (has_slots(r, l)) {
+			masters++;
+			reached += l->step == LINK_UP;
+		}
+	}
+	return 2 * reached < masters;
+}
+
 void redis_map_check(struct redis *r)
 {
+	const bool in_minority = r->map.cluster && misses_most_masters(r);
 	struct redis_link *l;
 
 	DL_FOREACH (r->map.links, l) {
+		if (r->map.cluster) {
+			l->replicas.unconfirmed = in_minority;
+		}
 		if (l->step == LINK_UP) {
 			redis_link_check(l);
 		}

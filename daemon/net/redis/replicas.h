@@ -16,6 +16,7 @@
  *
  * While the Sentinels do not confirm the master, they may have promoted any replica that the node
  * cannot reach. So no replica dies or is forgotten, and a dead one holds up puts as if it failed.
+ * The same holds while the node reaches fewer than half of the masters of a Redis Cluster.
  *
  * ROLE lists a replica only after its full sync. One that is known earlier begins as dead.
  *
@@ -70,7 +71,7 @@ struct redis_replicas {
 	struct redis_replica *all; /* utlist; owned */
 	bool recorded;             /* paired.c has written them down */
 	uint64_t acked;            /* the last acknowledged put comes after this offset */
-	bool unconfirmed;          /* too few Sentinels name the master (sentinel.c) */
+	bool unconfirmed;          /* the master may be cut off (sentinel.c, map.c) */
 	/* By the last redis_replicas_update(): */
 	uint64_t master_offset;
 	size_t needed;      /* how many are not dead */

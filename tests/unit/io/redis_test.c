@@ -958,6 +958,35 @@ static void a_master_with_all_its_replicas_needs_no_sentinel(void **state)
 	assert_int_equal(redis_state(f->redis), STORE_READY);
 }
 
+#define SLOTS_AT(first, last) "*3\r\n:" #first "\r\n:" #last "\r\n*2\r\n$9\r\n127.0.0.1\r\n:%s\r\n"
+
+/* A master that is cut off reports its cluster as up until its node timeout has passed. */
+static void a_master_that_lacks_a_replica_needs_half_of_its_cluster(void **state)
+{
+	struct fixture *f = *state;
+	struct server *s = f->servers;
+	const char *map = FORMAT(256,
+		"*3\r\n" SLOTS_AT(0, 16381) SLOTS_AT(16382, 16382) SLOTS_AT(16383, 16383),
+		strchr(s[0].addr, ':') + 1, strchr(s[1].addr, ':') + 1, strchr(s[2].addr, ':') + 1);
+
+	for (size_t i = 0; i < 3; i++) {
+		says(&s[i], "CLUSTER", map);
+		says(&s[i], "ROLE", i == 0 ? WITH_A_REPLICA : "-ERR not reached\r\n");
+	}
+	says(&s[0], "WAIT", ":1\r\n");
+	record_a_dead_replica(f, &s[0]);
+	use(f, 1);
+	AWAIT(f, redis_fault(f->redis) != NULL);
+	put(f, 1);
+	AWAIT(f, f->n_put[1] == 1 || f->refusal == ST_BUSY);
+	assert_int_equal(f->n_put[1], 0);
+
+	says(&s[1], "ROLE", ALONE);
+	AWAIT(f, redis_state(f->redis) != STORE_UNREPLICATED);
+	put(f, 2);
+	AWAIT(f, f->n_put[2] == 1);
+}
+
 /* --- servers that cannot be relied on ------------------------------------------------------- */
 
 static void what_a_crash_would_lose_is_told(void **state)
@@ -1125,6 +1154,8 @@ int main(void)
 			teardown),
 		cmocka_unit_test_setup_teardown(
 			a_master_with_all_its_replicas_needs_no_sentinel, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+			a_master_that_lacks_a_replica_needs_half_of_its_cluster, setup, teardown),
 	};
 
 	(void)signal(SIGPIPE, SIG_IGN); /* as the daemon does */
