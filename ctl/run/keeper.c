@@ -549,6 +549,7 @@ void keeper_main(struct keeper_setup *setup)
 	stand_apart();
 	report->keeper = process_self();
 	do {
+		report->command.is_taken = true;
 		stays = keep(setup, timer) && setup->run->series != NULL;
 		if (!stays) {
 			cgroup_remove(&setup->cgroup);

@@ -19,6 +19,7 @@ enum keeper_progress {
 struct keeper_command {
 	pid_t group;            /* 0: not started */
 	pid_t proc_group;       /* the same, as /proc numbers it */
+	bool is_taken;          /* the keeper has got the job, and may have started it */
 	bool not_started;       /* execvp() has failed */
 	_Atomic bool has_ended; /* its own process; descendants may be left */
 	struct run_end end;

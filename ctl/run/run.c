@@ -257,6 +257,24 @@ static void ready_witness(struct run_series *series)
 	witness_start(series->witness, 0);
 }
 
+/* Let the keeper of the last command run this one. false: it has not taken the job, perhaps because
+ * it was killed while it waited, and is forgotten. */
+static bool attend_old_keeper(
+	struct keeper_setup *s, struct run_series *series, int *ret_stop_signal)
+{
+	if (series->report == NULL) {
+		return false;
+	}
+	if (series_hand_over(s)) {
+		*ret_stop_signal = attend(s, series->keeper);
+		if (s->report->command.is_taken || *ret_stop_signal != 0) {
+			return true;
+		}
+	}
+	forget_keeper(series);
+	return false;
+}
+
 static struct run_end run_with_keeper(struct keeper_setup *s, struct run_series *series)
 {
 	struct run_end end;
@@ -266,16 +284,15 @@ static struct run_end run_with_keeper(struct keeper_setup *s, struct run_series 
 	s->link = series->link;
 	s->cgroup = series->cgroup;
 	children_init(&s->older);
-	if (series->report != NULL && !series_hand_over(s)) {
-		forget_keeper(series);
+	if (!attend_old_keeper(s, series, &stop_signal)) {
+		if (!start_keeper(s, series)) {
+			children_fini(&s->older);
+			end = (struct run_end){.outcome = RUN_NOT_STARTED, .status = CTL_FAILED};
+			settle_here(s->run, &end);
+			return end;
+		}
+		stop_signal = attend(s, series->keeper);
 	}
-	if (series->report == NULL && !start_keeper(s, series)) {
-		children_fini(&s->older);
-		end = (struct run_end){.outcome = RUN_NOT_STARTED, .status = CTL_FAILED};
-		settle_here(s->run, &end);
-		return end;
-	}
-	stop_signal = attend(s, series->keeper);
 	if (s->report->progress < KEEPER_WAITS) {
 		stand_in(s);
 	}

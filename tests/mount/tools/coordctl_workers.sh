@@ -353,6 +353,20 @@ a_signal_for_a_waiting_keeper_harms_no_job() {
 	kill "$runner"
 }
 
+# Only a waiting keeper calls recvmsg(2). On a busy machine, many jobs get a new keeper.
+a_keeper_that_dies_at_the_handover_costs_no_attempt() {
+	local round
+	in_new_dir
+	for ((round = 0; round < 20; round++)); do
+		ctl queue push handed a b c d e
+		ASAN_OPTIONS=detect_leaks=0 strace -f -o trace -e trace=recvmsg -e inject=recvmsg:signal=KILL \
+			coordctl queue run -n handed -- printenv COORDFS_DELIVERIES >ran
+		lines_are ran "1 1 1 1 1"
+		! grep -q recvmsg trace || return 0
+	done
+	fail "no keeper was killed"
+}
+
 # The job sends the signal itself, as its first step, so it usually has no witness of its own yet. It counts the signals
 # until it gets another one, which the keeper passes on later.
 is_signalled_once() { # PIDS, as the job's shell expands them
@@ -543,6 +557,7 @@ run_cases \
 	the_end_of_a_job_spares_the_daemon_of_the_one_before \
 	a_killed_keeper_takes_a_later_job_along \
 	a_signal_for_a_waiting_keeper_harms_no_job \
+	a_keeper_that_dies_at_the_handover_costs_no_attempt \
 	a_young_job_gets_a_signal_once \
 	a_job_that_stops_its_own_group_stops_no_keeper \
 	a_job_of_a_pool_that_needs_the_terminal_fails \
