@@ -96,12 +96,14 @@ enum task_call_kind task_call_kind_of(uint32_t tid)
 	return kind_of(tid, &call);
 }
 
-bool task_reads_vector(uint32_t tid)
+bool task_reads_one_buffer(uint32_t tid)
 {
 	const struct call c = await_call(tid);
 
-	return (c.number == SYS_readv || c.number == SYS_preadv || c.number == SYS_preadv2) &&
-	       c.args[2] > 1;
+	if (c.number == SYS_readv || c.number == SYS_preadv || c.number == SYS_preadv2) {
+		return c.args[2] == 1;
+	}
+	return c.number == SYS_read || c.number == SYS_pread64;
 }
 
 struct task_call task_call_of(uint32_t tid)

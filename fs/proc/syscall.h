@@ -29,8 +29,8 @@ struct task_call {
 enum task_call_kind task_call_kind_of(uint32_t tid);
 /* The same, with a look at the descriptor that it reads. */
 struct task_call task_call_of(uint32_t tid);
-/* Is the thread known to read into several buffers? */
-bool task_reads_vector(uint32_t tid);
+/* Is the thread known to read into a single buffer? The look is slow if the thread never sleeps. */
+bool task_reads_one_buffer(uint32_t tid);
 /* Does the thread wait for a mapped page, and not in a call that reads a file? false also if
  * unknown. */
 bool task_is_mapping(uint32_t tid);

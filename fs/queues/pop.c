@@ -502,18 +502,21 @@ static void batched(void *arg)
 	serve(h);
 }
 
-/* Each buffer of a call counts as at least one page of a request. */
-static bool may_be_piece(const struct queue_read *r)
+/* Each buffer of a call counts as at least one page of a request. The handle remembers a doubt, or
+ * a caller of Linux AIO would cost a slow look in each read. */
+static bool may_be_piece(struct queue_handle *h, const struct queue_read *r)
 {
-	return r->size > QUEUE_PIECE_BYTES ||
-	       task_reads_vector((uint32_t)fuse_req_ctx(r->req)->pid);
+	if (!h->may_read_vectors && !task_reads_one_buffer((uint32_t)fuse_req_ctx(r->req)->pid)) {
+		h->may_read_vectors = true;
+	}
+	return h->may_read_vectors || r->size > QUEUE_PIECE_BYTES;
 }
 
 /* Asks for as many further messages as fit into the read. A piece of a call must stay short, or the
  * kernel would ask for the next piece, and so finish the batch. */
 static void ask_batch(struct queue_handle *h, const struct queue_read *r)
 {
-	const size_t room = r->size - may_be_piece(r);
+	const size_t room = r->size - may_be_piece(h, r);
 	struct core_message m;
 
 	h->batched = true;

@@ -181,6 +181,7 @@ struct queue_handle {
 	size_t n_items;
 	struct core_batch *batch;     /* borrowed: further messages are on their way; or NULL */
 	bool batched;                 /* they have been joined to the first */
+	bool may_read_vectors;        /* some read was not known to have a single buffer */
 	struct queue_tracker tracker; /* of the first message */
 	char *text;                   /* owned: a message that is read in parts */
 	size_t text_len;

@@ -108,6 +108,15 @@ sys.exit(3)' "$(queue 1 records@batch)"
 	rm "$(queue 1 records)"
 }
 
+only_plain_reads_are_filled_to_the_last_byte() {
+	seq 100 199 >"$(queue 1 exact)"
+	expect_equal "16 12 12" "$(python3 -c 'import os, sys
+fd = os.open(sys.argv[1], os.O_RDONLY)
+print(len(os.read(fd, 16)), os.readv(fd, [bytearray(8), bytearray(8)]), len(os.read(fd, 16)))' "$(queue 1 exact@batch)")" "the bytes"
+	wait_until 10 attr_is 1 exact inflight 0
+	rm "$(queue 1 exact)"
+}
+
 a_nack_that_may_mean_either_of_two_jobs_is_refused() {
 	printf '%s\n' a b >"$(queue 1 shared)"
 	exec 3<"$(queue 1 shared)"
@@ -148,5 +157,6 @@ run_cases \
 	a_read_has_whole_lines_which_fail_together \
 	a_read_of_several_mebibytes_is_one_batch \
 	a_read_into_many_buffers_is_one_batch \
+	only_plain_reads_are_filled_to_the_last_byte \
 	a_nack_that_may_mean_either_of_two_jobs_is_refused \
 	a_batch_stays_with_its_reader_when_coordd_is_replaced
