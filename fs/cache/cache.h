@@ -136,6 +136,7 @@ struct cached_inode {
 	struct core_data *view;   /* owned: the bytes, while there are readers; or NULL */
 	bool view_is_used;        /* a reader may have used pages of it, even without a request */
 	bool view_lost;           /* with a killed predecessor */
+	bool may_be_lost;         /* a write was lost, and the kernel may still have its size */
 	bool has_pages;           /* the kernel may have pages, */
 	uint64_t page_version;    /* of this version; UINT64_MAX: of several */
 	uint64_t holder_version;  /* shown to the holder of a lock while page readers were behind */

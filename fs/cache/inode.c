@@ -413,6 +413,7 @@ static void on_lost(void *ctx, uint64_t file)
 	struct cached_inode *c;
 
 	DL_FOREACH (f == NULL ? NULL : f->inodes, c) {
+		c->may_be_lost = true;
 		DL_FOREACH (c->handles, h) {
 			if (!cached_ephemeral_has_copy(fs, f)) {
 				handle_lose(&h->changes);

@@ -151,7 +151,7 @@ static enum status cached_page(struct cached_op *op, const struct core_data **re
 		return give_page(c, told_bytes(op, &info),
 			c->view != NULL ? c->version : op->h->seen_version, ret_data);
 	}
-	op->read.stale_page = !kept && invalidating;
+	op->read.stale_page = !kept && invalidating; /* it cannot wait for a sync either */
 	if (op->h->pages && !page_reader_is_behind(op->h, &info)) {
 		/* The reader keeps it if the value is removed. */
 		cached_sees(op->h, cached_op_tid(op), &info);
@@ -195,16 +195,30 @@ static enum status direct_page(struct cached_op *op, const struct core_data **re
 		       : cached_page(op, ret_data);
 }
 
+/* read(2) asks for the size first, so this one began before a write was lost. The old bytes have
+ * that write, and the kernel would fill the present ones up to the old size with zeros. */
+static enum status refuse_older_read(struct cached_op *op)
+{
+	enum task_call_kind kind;
+
+	if (page_call(op, &kind) == ST_WAITING) {
+		return ST_WAITING;
+	}
+	return kind == TASK_CALL_READ || kind == TASK_CALL_PREAD ? ST_LOST : ST_OK;
+}
+
 static enum status page_data(struct cached_op *op, const struct core_data **ret_data)
 {
 	struct cached_inode *c = op->inode;
+	enum status st;
 
 	if (c->page_readers == 0) {
 		return direct_page(op, ret_data);
 	}
 	/* With cached attributes, this is the first that we hear of the thread. */
 	callers_add(&c->callers, cached_op_tid(op));
-	return cached_page(op, ret_data);
+	st = c->may_be_lost ? refuse_older_read(op) : ST_OK;
+	return st == ST_OK ? cached_page(op, ret_data) : st;
 }
 
 /* The present value, or the older one that the reader is in the middle of. */

@@ -167,6 +167,7 @@ enum status cached_show(struct cached_op *op, struct cached_inode *c, struct cor
 	if (st != ST_OK) {
 		return st;
 	}
+	c->may_be_lost = c->may_be_lost && !kernel_size_is_certain(&c->size);
 	if (info->data == now.data) {
 		page_readers_note_holder(op, c, &now);
 	}

@@ -138,6 +138,23 @@ clients_under_fire() { # DIRECTORY [OPTION...]
 
 so_it_can_while_nodes_die_stop_and_are_cut_off() { clients_under_fire fire; }
 
+# The value becomes shorter than the size that the kernel has for a waiting reader. One cut in four meets that.
+a_reader_gets_no_zeros_for_a_lost_append() {
+	local i
+
+	mkfifo "$work/begun"
+	for i in {1..12}; do
+		mkdir "$(value 1 "appends$i")"
+		# shellcheck disable=SC2094 # a pipe
+		{
+			read -r _ <"$work/begun"
+			is_cut_off 1 2
+			wait_until 20 serves 1
+		} | "$SOURCE/tests/mount/cache/lost_appends.py" "$(value 1 "appends$i")" >"$work/begun"
+		wait_until 20 has_direct_links 1
+	done
+}
+
 # Checks V5.
 written_back_only_what_was_new_and_not_synced_is_lost() {
 	local node
@@ -157,5 +174,6 @@ run_cases \
 	a_node_that_was_stopped_tells_nothing_old \
 	what_clients_see_can_have_happened_in_one_order \
 	so_it_can_while_nodes_die_stop_and_are_cut_off \
+	a_reader_gets_no_zeros_for_a_lost_append \
 	written_back_only_what_was_new_and_not_synced_is_lost \
 	the_nodes_stop_cleanly
