@@ -1,7 +1,8 @@
 /*
  * lossy_stderr.c - a stream that polls before it writes: see lossy_stderr.h.
  *
- * O_NONBLOCK would affect all other programs that have the file.
+ * O_NONBLOCK would affect all other programs that have the file. Without it, the write still waits
+ * if one of them takes the last room just after the poll.
  */
 #include "common/lossy_stderr.h"
 
