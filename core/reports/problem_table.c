@@ -211,8 +211,9 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"new messages and values go into the log, because no replica confirms for Redis, "
 		"or "
 		"not each one that may take over",
-		"bring the replica back, or finish the failover if it was promoted. To do without "
-		"it for good, first shut it down and make sure that it has not taken over. Then "
+		"bring the replica back, or finish the failover if it was promoted. With "
+		"Sentinels, half of them must answer too. To do without the replica for good, "
+		"first shut it down and make sure that it has not taken over. Then "
 		"remove the file redis-replicated from the directory of each node, and run "
 		"`coordctl restart` there",
 		.cause = "a replica of Redis that may take over does not confirm",

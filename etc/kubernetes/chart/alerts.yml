@@ -257,7 +257,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.node_host }}{{ . }}, {{ end }}node {{ $labels.node }}: new messages and values go into the log, because no replica confirms for Redis, or not each one that may take over"
-          description: "Next step: bring the replica back, or finish the failover if it was promoted. To do without it for good, first shut it down and make sure that it has not taken over. Then remove the file redis-replicated from the directory of each node, and run `coordctl restart` there."
+          description: "Next step: bring the replica back, or finish the failover if it was promoted. With Sentinels, half of them must answer too. To do without the replica for good, first shut it down and make sure that it has not taken over. Then remove the file redis-replicated from the directory of each node, and run `coordctl restart` there."
       - alert: CoordfsStoreReplicaBehind
         expr: max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="store_replica_behind"} * ignoring (problem, node_host) group_left (node_host) coordfs_node_info, "node", "$1", "exported_node", "(.+)"))
           or ignoring (node_host) max without (instance, pod, exported_node) (label_replace(coordfs_problem{problem="store_replica_behind"}, "node", "$1", "exported_node", "(.+)"))
