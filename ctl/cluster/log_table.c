@@ -594,7 +594,7 @@ const struct log_row log_rows[] = {
 		"coordd. If coordd hangs, a program can hang that supervisor too, and the holders "
 		"of lost locks then get no signal",
 		"stop the service and start it once, when the machine can do without its locks",
-		.see = "reference/stability.md#from-080"},
+		.see = "reference/stability.md#during-an-upgrade"},
 	{"supervisor.restart", "warning",
 		"the supervisor starts coordd again, because it has hung, was killed or has "
 		"failed, or its successor has ended: see cause=",
