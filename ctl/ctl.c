@@ -82,7 +82,7 @@ void ctl_usage(const char *fmt, ...)
 int ctl_need(int result)
 {
 	if (result < 0) {
-		ctl_fail(CTL_FAILED, "cannot start a process: %s", strerror(errno));
+		ctl_fail(CTL_FAILED, CTL_CANNOT_START ": %s", strerror(errno));
 	}
 	return result;
 }

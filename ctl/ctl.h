@@ -85,6 +85,8 @@ _Noreturn void PRINTF_LIKE(1, 2) ctl_usage(const char *fmt, ...);
 /* The command that ctl_usage() names. The text is borrowed until the end, and may change. */
 void ctl_set_name(const char *name);
 
+#define CTL_CANNOT_START "cannot start a process"
+
 /* Returns `result`, that of a system call that makes a process or a descriptor. Ends the process if
  * the call has failed. */
 int ctl_need(int result);

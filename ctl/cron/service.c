@@ -112,7 +112,7 @@ static uint64_t start_if_due(struct scheduler *s, size_t task, uint64_t now_ms)
 		be_child(s, parent, task);
 	}
 	if (pid < 0) {
-		(void)fprintf(stderr, "coordctl: cannot start a process: %s\n", strerror(errno));
+		(void)fprintf(stderr, "coordctl: " CTL_CANNOT_START ": %s\n", strerror(errno));
 		return t->at_ms = now_ms + AGAIN_MS;
 	}
 	GROW(s->children, s->children_cap, s->n_children + 1);

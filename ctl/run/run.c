@@ -220,7 +220,7 @@ static bool start_keeper(struct keeper_setup *s, struct run_series *series)
 	(void)ctl_need(socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, link));
 	keeper = fork();
 	if (keeper < 0) {
-		(void)fprintf(stderr, "coordctl: cannot start a process: %s\n", strerror(errno));
+		(void)fprintf(stderr, "coordctl: " CTL_CANNOT_START ": %s\n", strerror(errno));
 	}
 	s->link = link[keeper == 0];
 	(void)close(link[keeper != 0]);
