@@ -20,14 +20,14 @@ declare -gA DEPS_OLDEST=(["libc6-dev"]=2.36 ["libfuse3-dev"]=3.14 ["libgnutls28-
 
 # The programs that the short tests call, beside Node.js. None of these packages starts or enables a service.
 DEPS_TEST=(
-	util-linux python3 perl tzdata iproute2 xz-utils dash zsh busybox sqlite3 inotify-tools entr rsync
+	util-linux python3 perl tzdata iproute2 xz-utils dash zsh busybox sqlite3 inotify-tools entr
 	daemontools runit chiark-utils-bin python3-filelock python3-portalocker lockfile-progs procmail liblockfile-bin
 )
 
 # The programs that only the other mount tests call.
 DEPS_PROGRAMS=(
 	man-db groff-base python3-croniter python3-jsonschema golang-go iptables openssl default-jdk-headless ruby php-cli gawk mawk
-	fish bash-completion stress-ng fio strace redis-server git e2fsprogs xxd build-essential systemd
+	fish bash-completion stress-ng fio strace redis-server rsync git e2fsprogs xxd build-essential systemd
 )
 
 # To build the manual as a site: etc/site/build.sh.
