@@ -22,6 +22,7 @@ finish() { # STATUS
 	trap '' TERM
 	rm -f "$file"
 	kill -TERM 0
+	[ -z "${HANG_S:-}" ] || wait $! 2>/dev/null # the watchdog: the first process of a container may reap no orphan
 	exit "$1"
 }
 

@@ -25,6 +25,7 @@
 #include "tests/unit/needs.h"
 
 #define LOOK_MS 60000 /* only for looks that hang: see timed_call_limit() */
+#define SMALLEST_PAGE 4096
 
 static uint32_t other; /* a child that waits for a signal */
 static _Alignas(16) char child_stack[256 << 10];
@@ -158,24 +159,28 @@ static int exit_at_once(void *arg)
 	return 0;
 }
 
-/* More than a page of pids. They are zombies, which cost little. */
+/* The pids fill just over a page. They are zombies, which cost little, but a container of podman
+ * has room for only 2,048 tasks. */
 static void a_long_list_of_children_is_read_whole(void **state)
 {
 	struct children list = {0};
 	pid_t pids[1500];
+	size_t n = 0, bytes = 0;
 
 	need(can_read((uint32_t)getpid(), FORMAT(32, "task/%d/children", (int)getpid())),
 		"/proc/PID/task/TID/children");
-	for (size_t i = 0; i < ARRAY_SIZE(pids); i++) {
-		pids[i] = clone(exit_at_once, child_stack + sizeof(child_stack),
-			CLONE_VM | CLONE_VFORK | SIGCHLD, NULL);
-		assert_true(pids[i] > 0);
+	while (bytes <= SMALLEST_PAGE &&
+		(pids[n] = clone(exit_at_once, child_stack + sizeof(child_stack),
+			 CLONE_VM | CLONE_VFORK | SIGCHLD, NULL)) > 0) {
+		bytes += strlen(FORMAT(16, "%d ", (int)pids[n]));
+		n++;
 	}
 	children_add(&list, (uint32_t)getpid());
-	for (size_t i = 0; i < ARRAY_SIZE(pids); i++) {
+	for (size_t i = 0; i < n; i++) {
 		assert_int_equal(waitpid(pids[i], NULL, 0), pids[i]);
 	}
-	assert_int_equal(list.n, 1 + ARRAY_SIZE(pids));
+	assert_true(bytes > SMALLEST_PAGE);
+	assert_int_equal(list.n, 1 + n);
 	free(list.all);
 }
 
