@@ -54,7 +54,7 @@ histories and some mount tests. "release" draws a seed for its unit and mount te
 is the branch's upstream.
 
 "released" runs the mount tests of the last release, from the history of git, against the new programs, as
-"release" does at its end. Only the cases in tests/release/differences.txt may fail.
+"release" does too. Only the cases in tests/release/differences.txt may fail.
 
 "quick" needs only the packages of the build, and takes under three minutes after it: the unit tests,
 short simulations, and a few mount tests.

@@ -67,13 +67,13 @@ plan_timed() {
 plan_release() {
 	local file
 
+	plan_on_clients
 	for file in $(mount_files ""); do
 		is_listed "$SHORT" "$file" || echo "${builds[0]} $file"
 		if [ "${#builds[@]}" -gt 1 ] && ! is_listed "$UNSANITIZED" "$file"; then
 			echo "${builds[1]} $file"
 		fi
 	done
-	plan_on_clients
 }
 
 # Three tests are about servers only. On clients they skip all cases, and so could never pass.

@@ -135,7 +135,7 @@ release_labels() {
 }
 
 # A result is kept only once it is reported, so nothing runs in the background for long. The seeds of the histories are one test,
-# since each rule must judge some call of theirs.
+# since each rule must judge some call of theirs. The mount tests come early: CI runs the fewest of them, and a fix repeats all tests.
 # shellcheck disable=SC2046,SC2086 # several names
 run_release() {
 	local linting linters build suite names name before
@@ -150,6 +150,8 @@ run_release() {
 			[ -z "$names" ] || on_build "$build" run_meson "$suite" "$names"
 		done
 	done
+	run_mount "$SUITE_JOBS" plan_untimed_release
+	run_mount 1 plan_timed
 	linters=$(due_names lint sources $RELEASE_LINTERS)
 	lint_if_strict "$linters" &
 	linting=$!
@@ -165,7 +167,5 @@ run_release() {
 			on_build "$build" run_meson sim "$name"
 		done
 	done
-	run_mount "$SUITE_JOBS" plan_untimed_release
-	run_mount 1 plan_timed
 	running "the tests of the last release" run_released ""
 }

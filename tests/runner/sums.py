@@ -2,7 +2,8 @@
 """sums.py BUILD... - reads the labels of tests, and prints each with a checksum of all that its result depends on.
 
 A label is "KIND, PLACE: NAME". The checksum covers the programs of the builds, the files of the test, and the variables
-COORDFS_*. In doubt a file counts: a needless run costs only time. The commit that --version prints does not count.
+COORDFS_*. In doubt a file counts: a needless run costs only time. The commit and the +dev that --version
+prints do not count.
 """
 
 import functools
@@ -15,6 +16,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 PRODUCT = "api common core ctl daemon fs coordd.p coordctl.p".split()  # the folders of a build with its objects
+STAMPS = ("etc_commit.c.o", "etc_version.c.o")  # the number of the version is also in debian/
 SCRIPTS = "mount-cluster.sh etc debian docker"  # users run these too
 MANUAL = "docs README.md CHANGELOG.md CONTRIBUTING.md"
 READ_BY_SUITE = {"unit": f"{MANUAL} bench/charts", "sim": "tests/sim/scenarios", "fuzz": "tests/fuzz/corpus"}
@@ -102,7 +104,7 @@ def test_sum(label: str) -> str:
 
 def main() -> None:
     built = below(*(f"{build}/{folder}" for build in sys.argv[1:] for folder in PRODUCT))
-    objects = {path for path in built if path.suffix == ".o" and not path.name.endswith("commit.c.o")}
+    objects = {path for path in built if path.suffix == ".o" and not path.name.endswith(STAMPS)}
     names = sorted(name for name in os.environ if name.startswith("COORDFS_") and name not in HARMLESS)
     variables = [(name, os.environ[name]) for name in names]
     programs = checksum(objects | files_in(SCRIPTS), variables, os.geteuid())

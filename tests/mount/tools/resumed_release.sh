@@ -42,7 +42,7 @@ for suite in unit fuzz sim; do
 done
 meson setup build >"$work/said" 2>&1 || fail "$(cat "$work/said")"
 mkdir build/{core,coordd.p}
-echo code | tee build/core/a.c.o >build/coordd.p/commit.c.o
+echo code | tee build/core/a.c.o build/coordd.p/etc_{commit,version}.c.o >/dev/null
 
 # runs STATUS TEST...: a run ends with this status, after just these tests.
 runs() {
@@ -60,13 +60,13 @@ a_stopped_run_names_what_is_left_and_the_next_goes_on() {
 	kill $!
 	expect_status 130 wait $!
 	rm gate
-	[[ $(left) == "mount, build: cache clients_cache "*" second third;released, "*": old" ]]
-	runs 0 second third old
+	[[ $(left) == "histories, fixed: 20;mount, build: "*" second third;released, "*": old;sim, build: sim" ]]
+	runs 0 second third histories sim old
 	tail -n 2 "$work/said" | grep -x 'all tests of a release have passed on these programs'
 }
 
 a_new_commit_alone_repeats_nothing() {
-	echo other >build/coordd.p/commit.c.o
+	echo other | tee build/coordd.p/etc_{commit,version}.c.o
 	runs 0
 	grep -x '17 passed, 0 failed, [12] skipped' "$work/said"
 }
@@ -74,7 +74,7 @@ a_new_commit_alone_repeats_nothing() {
 a_changed_test_runs_again_until_it_passes() {
 	echo : | tee -a tests/mount/all/second.sh tests/lib/helper.sh tests/sim/run
 	touch broken
-	runs 1 sim fourth second
+	runs 1 fourth second sim
 	expect_equal "mount, build: second" "$(left)" "what is left"
 	rm broken
 	runs 0 second
@@ -87,7 +87,7 @@ a_changed_page_repeats_the_tests_that_may_read_it() {
 
 other_programs_repeat_everything() {
 	echo other >build/core/a.c.o
-	runs 0 unit fuzz histories sim first fourth second third old
+	runs 0 unit fuzz first fourth second third histories sim old
 	expect_equal 5 "$(grep -c -E '^slow: .* \([0-9.]+ s\)$' "$work/said")" "the lines of the slowest tests"
 }
 
