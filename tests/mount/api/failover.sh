@@ -17,7 +17,9 @@ wrong_addresses_are_named() {
 	grep "'n2:8081' does not begin with http" "$work/error"
 	expect_status 125 "$BUILD/coordctl" --url "$(url 8),$(url 9)" lock run none -- true 2>"$work/error"
 	grep "nor do the other nodes" "$work/error"
-	expect_status 125 "$BUILD/coordctl" --url "$(url 1 | sed s/^http:/https:/),$(url 9)" status 2>"$work/error"
+	# On a busy machine, a build with sanitizers cannot read the system's authorities within the time for a connect.
+	openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=other -keyout "$work/other.key" -out "$work/other.pem"
+	expect_status 125 "$BUILD/coordctl" --url "$(url 1 | sed s/^http:/https:/),$(url 9)" --ca "$work/other.pem" status 2>"$work/error"
 	grep "$(url 1 | sed s/^http:/https:/) does not prove itself" "$work/error"
 }
 

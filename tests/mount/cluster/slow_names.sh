@@ -64,7 +64,9 @@ a_node_keeps_its_locks_without_the_name_server() {
 	for node in 1 2 3; do
 		start_node "$node"
 	done
-	wait_until 20 serves 2
+	for node in 1 2 3; do # one that has not started yet would die of the SIGTERM
+		wait_until 20 serves "$node"
+	done
 	stop_nodes
 	logs_are_clean
 }

@@ -52,6 +52,20 @@ spoil_line() {
 	done <"$work/found"
 }
 
+# spoil_on_all NUMBER: the same on three nodes at once. A background check would repair the first from the last.
+spoil_on_all() {
+	local node
+	for node in 1 2 3; do
+		mc pause "$node"
+	done
+	for node in 1 2 3; do
+		spoil_line "$(dir_of "$node")" "$1"
+	done
+	for node in 1 2 3; do
+		mc resume "$node"
+	done
+}
+
 # spoil_at_random SEED: 50 bytes on the three nodes. Node N keeps the N-th third of the queue whole.
 # Lists file, offset and right byte in $work/spoilt.
 spoil_at_random() {
@@ -273,9 +287,7 @@ without_a_copy_the_queue_stops_until_the_messages_are_skipped() {
 	local node reader count first
 	fill $((LINES_AT_FIRST / 4))
 	take_snapshots 1 2 3
-	for node in 1 2 3; do
-		spoil_line "$(dir_of "$node")" 9000
-	done
+	spoil_on_all 9000
 	expect_status 1 ctl_on 1 queue skip jobs
 	dd if="$(queue 2 jobs@batch@drain)" of="$work/got" bs=64K status=none &
 	reader=$!
@@ -384,13 +396,11 @@ a_new_node_joins_through_a_damaged_leader() {
 
 # Node 4, which has no vote, has the only good copy.
 nothing_is_lost_while_a_member_is_away() {
-	local node reader
+	local reader
 	take_snapshots 1 2 3
 	ctl_on 1 members demote 4
 	mc stop 4
-	for node in 1 2 3; do
-		spoil_line "$(dir_of "$node")" 12000
-	done
+	spoil_on_all 12000
 	cat "$(queue 1 jobs@peek)" >"$work/got" &
 	reader=$!
 	appears 1 damage 'damage: on .*node 1'

@@ -290,8 +290,9 @@ a_job_ends_before_the_timeout_of_its_queue() {
 	wait $!
 }
 
+# The worker has a quarter of the timeout to give its reason, before the cluster ends the delivery with another.
 a_dead_letter_says_timeout() {
-	ctl queue set --timeout 3 --max-deliveries 1 late
+	ctl queue set --timeout $((2 + SLOW)) --max-deliveries 1 late
 	ctl queue push late one two
 	expect_status 124 ctl queue run -1 late -- sleep 1000
 	wait_until 10 why late '^timeout on '
