@@ -75,8 +75,11 @@ class Proxy:
             raise RuntimeError(f"{kind} does not start")
 
     def try_once(self, path, body, headers):
-        """Returns the status and the answer. The status is None if no node has answered."""
-        seconds = TRY_S + (body or {}).get("timeout", 0)
+        """Returns the status and the answer. The status is None if no node has answered.
+
+        A commit whose caller has left goes on until --timeo, and holds its values. Earlier repeats would pile up.
+        """
+        seconds = TRY_S + (self.cluster.mix.timeo if path == "/cache/commit" else (body or {}).get("timeout", 0))
         headers = {"Authorization": f"Bearer {self.token}", **headers}
         try:
             return request_to_port(self.address, path, body, seconds, headers)
