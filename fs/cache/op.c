@@ -16,8 +16,8 @@
 
 #define CHECK_MS 50 /* arbitrary */
 /* A request that waits for the cluster while the kernel locks the directory keeps other processes
- * waiting for the lock. So after one has given up, the next ones give up at once, except that every
- * STUCK_MS one tries again for STUCK_TIMEO_MS. Arbitrary. */
+ * waiting for the lock. So after one has given up, the next ones give up at once for STUCK_MS.
+ * Later ones get only STUCK_TIMEO_MS if the node is cut off. Both are arbitrary. */
 #define STUCK_MS 500
 #define STUCK_TIMEO_MS 200
 
@@ -239,7 +239,9 @@ static void let_go_of_dir(struct cached_op *op)
 static bool keeps_dir_too_long(struct cached_op *op)
 {
 	const struct fs *fs = op->fs;
-	uint64_t timeo_ms = fs->cached_state->stuck_ms != 0 ? STUCK_TIMEO_MS : CORE_NAME_TIMEO_MS;
+	const bool is_hopeless =
+		fs->cached_state->stuck_ms != 0 && core_cache_is_cut_off(fs->o.core);
+	const uint64_t timeo_ms = is_hopeless ? STUCK_TIMEO_MS : CORE_NAME_TIMEO_MS;
 
 	if (op->wait.since_ms + timeo_ms / 2 <= uv_now(fs->loop) &&
 		core_cache_waits_for_node(op->wait.core_op)) {

@@ -199,6 +199,19 @@ hold_with_a_value() { # NAME
 	printf %04000d 0 >&"$fd"
 }
 
+# A machine without a session gives a change of names less time than this round trip takes. This one keeps its session, and has
+# the lines of both names, so no lookup has succeeded in between.
+a_distant_client_changes_names_again_after_a_timeout() {
+	mkdir "$(mnt 5)"/cache/{first,second}
+	TRIP_MS=600 set_link "$KBIT"
+	cut_off 9
+	expect_status 1 rmdir "$(mnt 5)/cache/first"
+	join_again 9
+	wait_until "$LIMIT_S" serves 5
+	rmdir "$(mnt 5)/cache/second"
+	set_link "$KBIT"
+}
+
 # Its snapshot takes longer than the lease.
 a_client_that_restarts_keeps_its_locks() {
 	local began i
@@ -220,4 +233,5 @@ a_client_that_restarts_keeps_its_locks() {
 
 run_cases a_node_joins_and_follows a_client_reads_pushes_and_pops large_jobs_cross_once_to_readers_that_do_not_wait \
 	a_few_lookups_after_a_listing_fetch_the_other_names many_small_jobs_cross_once \
-	a_lock_passes_the_pushes_of_its_machine a_client_that_changes_servers_gets_only_what_it_missed a_client_that_restarts_keeps_its_locks the_nodes_stop_cleanly
+	a_lock_passes_the_pushes_of_its_machine a_client_that_changes_servers_gets_only_what_it_missed \
+	a_distant_client_changes_names_again_after_a_timeout a_client_that_restarts_keeps_its_locks the_nodes_stop_cleanly
