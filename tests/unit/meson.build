@@ -276,7 +276,7 @@ foreach t : unit_tests
       (name in ['cached_check', 'process_fields', 'saved_fields', 'saved_states', 'spans'] ? [dep_fuse, dep_uv] : []))
   # Sanitizers need not repeat all of the seeds.
   test(name, exe, suite: 'unit', protocol: 'exitcode', timeout: 120, priority: name in unit_longest ? 1 : 0,
-    env: get_option('b_sanitize') != 'none' ? ['RAFT_SEEDS=100', 'CRON_STORIES=1', 'GUARD_SEEDS=20'] : [])
+    env: get_option('b_sanitize') != 'none' ? ['RAFT_SEEDS=100', 'CRON_STORIES=1', 'GUARD_SEEDS=20', 'JOBS_DONE_SEEDS=8'] : [])
   if name == 'cron_orders' and get_option('b_sanitize') == 'none' # only a release runs the suite 'planted'
     test('sim_cron_orders', exe, suite: ['sim', 'planted'], env: ['CRON_STORIES=100'], timeout: 1800)
   endif

@@ -13,7 +13,6 @@
 #define ASKED_MS 4000u /* until each machine has asked the owner again */
 #define CLIENT 4       /* of node 1, which is never restarted */
 #define WORKERS_MAX 3u
-#define SEEDS 32u
 
 enum ending {
 	END_RETURN,
@@ -49,6 +48,13 @@ struct day {
 	bool never_waits;       /* as with O_NONBLOCK */
 	unsigned interruptions; /* since the last success */
 };
+
+static uint64_t seeds(void)
+{
+	const char *wanted = getenv("JOBS_DONE_SEEDS");
+
+	return wanted != NULL ? strtoull(wanted, NULL, 10) : 32;
+}
 
 static uint64_t draw(struct day *d, uint64_t below)
 {
@@ -259,7 +265,7 @@ static void break_workers(struct day *d)
 /* Checks J46. */
 static void workers_that_finish_nothing_are_a_problem_in_time(void **state)
 {
-	for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+	for (uint64_t seed = 1; seed <= seeds(); seed++) {
 		struct day d;
 
 		begin(&d, seed);
@@ -344,7 +350,7 @@ static void a_worker_that_never_waits_is_a_worker(void **state)
  * its job. */
 static void a_worker_that_is_away_between_its_jobs_is_a_worker(void **state)
 {
-	for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+	for (uint64_t seed = 1; seed <= seeds(); seed++) {
 		struct day d;
 
 		begin(&d, seed);
@@ -535,7 +541,7 @@ static void ordinary_event(struct day *d)
 /* Checks J46, J47. */
 static void ordinary_days_are_no_problem(void **state)
 {
-	for (uint64_t seed = 1; seed <= 2 * SEEDS; seed++) {
+	for (uint64_t seed = 1; seed <= 2 * seeds(); seed++) {
 		struct day d;
 
 		begin(&d, seed);
