@@ -30,7 +30,7 @@ def show(history, rule, findings):
         print(f"    broken: {sentence}")
     print(f"    {finding.text}")
     times = [time for call in finding.calls for time in (call.began, call.ended) if time] or [start]
-    faults = history.faults_within(min(times) - 1, max(times))
+    faults = history.faults_within(0, min(times))[-1:] + history.faults_within(min(times) - 1, max(times))
     shown = {entry.id: entry for entry in [*finding.calls, *faults[:8]]}
     for entry in sorted(shown.values(), key=lambda entry: entry.began):
         print(f"    {line_of(entry, start)}")
