@@ -4,9 +4,11 @@ All processes append to one file, which no fault touches. A call is written befo
 its caller has learnt something, so the last line about it counts. A call whose caller has died has no end.
 """
 
+import contextlib
 import json
 import math
 import os
+import re
 
 from rig.system import now
 
@@ -43,6 +45,14 @@ class Entry(dict):
         return "ended" in self and "error" not in self
 
 
+def entry_in(line):
+    """SIGKILL can end a write at the end of a page. That entry is void, and the next one follows it on its line."""
+    for brace in re.finditer("{", line):
+        with contextlib.suppress(json.JSONDecodeError):
+            return Entry(json.loads(line[brace.start():]))
+    raise ValueError(f"this line has no entry: {line}")
+
+
 class Recorder:
     def __init__(self, path):
         self.file = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
@@ -76,7 +86,7 @@ class History:
     @classmethod
     def load(cls, mix, path):
         lines = path.read_text().split("\n")[:-1]  # the last one may be incomplete
-        return cls(mix, {entry["id"]: Entry(entry) for entry in map(json.loads, lines)}.values())
+        return cls(mix, {entry.id: entry for entry in map(entry_in, lines)}.values())
 
     def calls(self, *ops):
         if ops not in self.selections:

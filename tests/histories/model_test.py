@@ -4,6 +4,7 @@ import ast
 import contextlib
 import io
 import itertools
+import json
 import math
 import random
 import re
@@ -12,7 +13,7 @@ from pathlib import Path
 
 from calls import WORKLOADS
 from faults import Faults
-from history import ANY_HARM, Entry, History
+from history import ANY_HARM, Entry, History, entry_in
 from mix import FIXED_SEEDS, Mix, fixed_seeds
 from model.linearizable import ANY, SOME, Step, first_impossible, fits
 from model.rules import RULES, SENTENCES
@@ -302,7 +303,15 @@ def the_search_agrees_with_trying_all_orders():
     assert 1000 < sum(verdicts) < 4000
 
 
+def a_torn_entry_does_not_spoil_the_next():
+    entry = fault(1, 2, harm={"1": ["killed"]}, log=[{"id": "inner", "text": "{}"}])
+    line = json.dumps(entry)
+    for length in range(len(line) + 1):
+        assert entry_in(line[:length] + line) == entry, length
+
+
 TESTS = [each_rule_notices_a_wrong_history, a_fault_of_an_uninvolved_machine_excuses_nothing, each_excuse_is_a_sentence,
          the_rules_read_no_misspelt_field, only_rules_about_time_get_a_second_run,
          the_fixed_seeds_give_each_feature_a_part, each_feature_also_runs_with_the_defaults,
-         the_fixed_seeds_have_the_services, the_search_agrees_with_trying_all_orders]
+         the_fixed_seeds_have_the_services, the_search_agrees_with_trying_all_orders,
+         a_torn_entry_does_not_spoil_the_next]

@@ -13,7 +13,7 @@ from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 
-from history import Entry, History
+from history import Entry, History, entry_in
 from report import show
 from rig.machine import Machine
 from rig.system import command, now
@@ -63,7 +63,7 @@ class Window:
             run = Entry(id=f"cron.{token}", op="cron_run", time=int(due), machine=int(machine))
             self.entries.setdefault(run.id, run)[mark] = float(moment) - suspended
             self.confirmed["cron_run"] += mark == "ended"
-        for entry in map(Entry, map(json.loads, self.record.new_lines())):
+        for entry in map(entry_in, self.record.new_lines()):
             self.entries[entry.id] = entry
             if entry.op in WORK:
                 self.confirmed[entry.op] += is_confirmed(entry)
