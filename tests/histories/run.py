@@ -8,6 +8,7 @@ import traceback
 
 from calls import BEHIND_A_PROXY, WORKLOADS
 from calls.bulk import Bulk
+from calls.caller import NICENESS
 from calls.majority import Majority
 from calls.restricted import Restricted
 from calls.services import Bystander, Service
@@ -47,7 +48,7 @@ class Run:
             return pid
         try:
             os.setpgid(0, 0)
-            os.nice(8)  # the daemons go first
+            os.nice(NICENESS)
             if machine:
                 checked(libc.setns(os.open(machine.network, os.O_RDONLY | os.O_CLOEXEC), CLONE_NEWNET))
             work()

@@ -15,6 +15,7 @@ from rig.http import HttpError, request
 from rig.system import libc, now
 
 READ_BYTES = 1 << 20
+NICENESS = 8  # of callers: the daemons go first
 
 
 def name_of(error):
@@ -217,4 +218,6 @@ class Caller:
         raise CommandError(f"status {done.returncode}: {done.stderr.strip()}")
 
     def shell_under(self, *words, at_sigterm=None, remote=False):
-        return Shell([*self.command_line(words, remote), "--"], at_sigterm or self.one_of(ends=1, goes_on=1))
+        """coordctl has a lease to renew, so it gets the priority of the daemons."""
+        supervisor = ["nice", "-n", str(-NICENESS), *self.command_line(words, remote), "--"]
+        return Shell(supervisor, at_sigterm or self.one_of(ends=1, goes_on=1))

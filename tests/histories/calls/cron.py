@@ -1,12 +1,13 @@
 """`coordctl cron` on all machines, with several crontabs. It is stopped, killed and started again."""
 
 import json
+import os
 import shutil
 import signal
 import subprocess
 import time
 
-from calls.caller import Caller
+from calls.caller import NICENESS, Caller
 from history import Entry
 from rig.system import libc, now, wait_until
 
@@ -51,9 +52,11 @@ class Cron(Caller):
     def start(self):
         words = self.machine.coordctl("cron", "--ttl", LOCK_S, "--machine", self.machine.number,
                                       "--grace", self.random.choice([0, 0, 2]), self.crontab)
-        return subprocess.Popen(words, env={"MACHINE": str(self.machine.number), "PATH": "/usr/bin:/bin"},
-                                stderr=subprocess.DEVNULL, cwd="/", user=self.user,
-                                preexec_fn=lambda: libc.prctl(PR_SET_PDEATHSIG, signal.SIGKILL))
+        service = subprocess.Popen(words, env={"MACHINE": str(self.machine.number), "PATH": "/usr/bin:/bin"},
+                                   stderr=subprocess.DEVNULL, cwd="/", user=self.user,
+                                   preexec_fn=lambda: libc.prctl(PR_SET_PDEATHSIG, signal.SIGKILL))
+        os.setpriority(os.PRIO_PROCESS, service.pid, os.nice(0) - NICENESS)  # it is a daemon too
+        return service
 
     def serve_until(self, condition, seconds, stop):
         service = self.start()
