@@ -75,7 +75,8 @@ void api_close(struct api *a, void (*closed)(void *ctx), void *ctx);
 
 /* --- a new process takes over (daemon/supervision/restart.h) ---------------------------------- */
 
-/* While stopped, new requests wait, for this process or the next one. */
+/* While stopped, new requests wait for this process or the next one, as do receipts that other
+ * nodes pass on. */
 void api_pause(struct api *a, bool stop);
 /* Why a new process cannot take over at this moment: a text for people, or NULL. */
 const char *api_drain_obstacle(const struct api *a);

@@ -56,6 +56,7 @@ void api_give_notice(struct api *a, void (*may_stop)(void *ctx))
 
 void api_pause(struct api *a, bool stop)
 {
+	core_receipts_listen(a->o.core, stop ? NULL : api_jobs_receipt, a);
 	if (a->socket != NULL) {
 		httpd_pause(a->socket, stop);
 	}

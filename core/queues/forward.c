@@ -97,8 +97,7 @@ void forwards_receipt(struct node *n, uint64_t from, const Wire__QueueReceipt *r
 	struct core_receipt_result r = {.spared = false};
 
 	w.number = receipt->number;
-	w.again =
-		n->queues->receipt_handler == NULL || !node_lives(n) || n->draining || n->stopping;
+	w.again = n->queues->receipt_handler == NULL || !node_lives(n) || n->stopping;
 	if (!w.again) {
 		carry_out(n, receipt, &r);
 	}

@@ -202,6 +202,27 @@ leases_and_messages_in_hand_stay() {
 	answers 200 .acked tell 2 ack busy "$id"
 }
 
+has_begun_restarts() { [ "$(grep -c ' relay.drains ' "$cluster/node$1/coordd.log")" = "$2" ]; } # NODE COUNT
+
+# The restart waits for a client that reads only the first byte of a large value.
+a_node_that_waits_to_restart_takes_receipts_from_others() {
+	local id restarts download
+	push 2 waited job
+	id=$(take 2 waited '"ttl":600')
+	head -c 900000 /dev/zero | tr '\0' x | "$BUILD/coordctl" --socket "$(socket 2)" put large
+	exec {download}< <(curl -s --unix-socket "$(socket 2)" http://node/cache/read -d '{"key":"large"}')
+	read -r -N 1 -u "$download" _
+	restarts=$(grep -c ' relay.drains ' "$cluster/node2/coordd.log" || true)
+	replace 2 {download}<&- &
+	wait_until 10 has_begun_restarts 2 $((restarts + 1))
+	answers 200 '.ttl == 500' tell 1 renew waited "$id" '"ttl":500'
+	answers 200 .acked tell 1 ack waited "$id"
+	answers 409 '.error == "not_held"' tell 3 ack waited "$id"
+	kill -0 $!
+	exec {download}<&-
+	wait $!
+}
+
 many_leases_stay() {
 	local i
 	for ((i = 0; i < 1100; i++)); do
@@ -324,6 +345,7 @@ run_cases \
 	busy_clients_get_every_answer \
 	a_client_with_tls_keeps_its_place_if_it_asks_again \
 	leases_and_messages_in_hand_stay \
+	a_node_that_waits_to_restart_takes_receipts_from_others \
 	many_leases_stay \
 	a_retry_delay_stays \
 	a_lock_does_not_go_to_a_client_of_a_killed_node \
