@@ -60,8 +60,8 @@ is the branch's upstream.
 short simulations, and a few mount tests.
 
 "histories" runs generated calls and faults on a real cluster, and checks them against docs/reference/contract.md.
-It needs root. Without arguments it runs fixed seeds for about eight minutes, as "long" does. --minutes N
-draws new seeds for N minutes, and --seed N repeats one.
+It needs root. Without arguments it runs fixed seeds for about 15 minutes on two cores, as "long" does.
+--minutes N draws new seeds for N minutes, and --seed N repeats one.
 
 "soak" upgrades one cluster from the last release, and keeps it under load for MINUTES, with a fault each minute.
 It fails if anything confirmed is lost, or if memory, descriptors or disk grow. It needs root, and is not in CI.

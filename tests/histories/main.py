@@ -32,6 +32,7 @@ from rig.system import now  # noqa: E402
 from run import Run  # noqa: E402
 
 SANITIZED_EVERY = 5
+PROCESSORS_PER_SEED = 2  # a cluster and its callers: with less, calls on healthy machines can take as long as --timeo
 LIMIT_S = 420  # beyond --seconds, a run has hung
 DEVICES = ["/dev/fuse", "/dev/loop-control", "/dev/net/tun"]
 NAMESPACES = ["unshare", "--mount", "--net", "--pid", "--fork", "--mount-proc", "--kill-child"]
@@ -55,7 +56,8 @@ def arguments():
     parser.add_argument("--fixed", type=int, default=FIXED_SEEDS, metavar="N", help="so many fixed seeds (%(default)s)")
     parser.add_argument("--minutes", type=float, help="draw new seeds for so long")
     parser.add_argument("--seconds", type=float, default=30, help="for so long a run has faults (30)")
-    parser.add_argument("--jobs", type=int, default=2, help="so many seeds run at a time (2)")
+    jobs = max(1, len(os.sched_getaffinity(0)) // PROCESSORS_PER_SEED)
+    parser.add_argument("--jobs", type=int, default=jobs, help="so many seeds run at a time (%(default)s)")
     parser.add_argument("--workloads", type=names_among(WORKLOADS), help=f"only some of {', '.join(WORKLOADS)}")
     languages = runtimes.LANGUAGES
     parser.add_argument("--services", type=names_among(languages), help=f"run those in {', '.join(languages)}")
