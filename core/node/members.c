@@ -453,6 +453,18 @@ void members_applied(struct node *n, uint64_t index, uint64_t term)
 	}
 }
 
+/* The leader's answer may be late or lost, and a removed node ends before it could ask again. */
+static void answer_own_removal(struct node *n)
+{
+	struct member_request *r, *tmp;
+
+	DL_FOREACH_SAFE (n->own->member_requests, r, tmp) {
+		if (r->change == RAFT_REMOVE && r->id == n->o.raft.id) {
+			answer(n, r, 0, explain(0));
+		}
+	}
+}
+
 /* A removed node ends by itself, cleanly. A node that joins reads the log from before it was added:
  * only one that was a member can have been removed. */
 void members_self(struct node *n, uint64_t index)
@@ -467,6 +479,7 @@ void members_self(struct node *n, uint64_t index)
 		TRACE(&n->o.raft.trace, TRACE_ERROR, "node.removed",
 			"id=%" PRIu64 " text=\"this node is no member of the cluster any more\"",
 			n->o.raft.id);
+		answer_own_removal(n);
 		node_shutdown(n, REMOVED_MS);
 	}
 }

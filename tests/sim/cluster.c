@@ -174,6 +174,10 @@ static void env_stopped(void *ctx)
 {
 	struct sim_node *n = ctx;
 
+	if (!n->stopping && n->change.under_way && n->change.kind == RAFT_REMOVE &&
+		n->change.id == n->id) {
+		sim_fail(n->sim, "members", "node %" PRIu64 " has left without an answer", n->id);
+	}
 	n->dying = true;
 }
 

@@ -603,6 +603,23 @@ static void removed_node_learns_it_and_loses_its_session(void **state)
 	assert_int_equal(leader_of(w), 1);
 }
 
+/* It ends as soon as it has applied its removal, so it cannot ask the leader again. */
+static void node_that_leaves_answers_without_the_leader(void **state)
+{
+	struct world *w = *state;
+	struct change c;
+
+	keep(w, 1, 3, WIRE__FRAME__BODY_MEMBER_CHANGED);
+	ask(w, 3, RAFT_REMOVE, 3, NULL, &c);
+	for (unsigned ms = 0; ms < TTL_MS && !w->boxes[3].stopped; ms++) {
+		pass(w, 1);
+	}
+	assert_true(w->boxes[3].stopped);
+	assert_int_not_equal(n_kept(w, 1, 3), 0);
+	assert_changed(&c, 0);
+	assert_int_equal(c.id, 3);
+}
+
 static void removed_node_restarts_and_stays_out(void **state)
 {
 	struct world *w = *state;
@@ -770,6 +787,7 @@ int main(void)
 		AT(answer_to_a_removal_may_be_lost),
 		AT(replacement_takes_over_the_address),
 		AT(removed_node_learns_it_and_loses_its_session),
+		AT(node_that_leaves_answers_without_the_leader),
 		AT(removed_node_restarts_and_stays_out),
 		AT(who_joins_takes_no_snapshot_of_before),
 		AT(empty_directory_is_not_let_in_under_its_former_id),
