@@ -128,13 +128,12 @@ static void begin_wait(struct cached_op *op)
 	cached_op_check(op);
 }
 
-/* Other requests give up sooner after one that has timed out. */
+/* Other requests give up sooner after one that has timed out. A late one may have waited only for
+ * this machine, and so tells nothing of the cluster. */
 static void note_end(const struct cached_op *op, enum status st)
 {
-	if (cached_op_locks_dir(op)) {
-		bool gave_up = op->late || st == ST_TIMEOUT;
-
-		op->fs->cached_state->stuck_ms = gave_up ? uv_now(op->fs->loop) : 0;
+	if (cached_op_locks_dir(op) && !op->late) {
+		op->fs->cached_state->stuck_ms = st == ST_TIMEOUT ? uv_now(op->fs->loop) : 0;
 	}
 	if (op_has_timed_out(&op->wait.progress, st)) {
 		cached_note_timeout(op);
@@ -227,6 +226,7 @@ static void give_up(struct cached_op *op, int answer)
 static void let_go_of_dir(struct cached_op *op)
 {
 	op->late = true;
+	op->fs->cached_state->stuck_ms = uv_now(op->fs->loop);
 	if (op->kind == CACHED_LOOKUP) {
 		run_again(op);
 	} else {

@@ -34,6 +34,25 @@ a_killed_program_ends_although_a_write_waits() {
 	grep 'guess="waited_behind_timeout"} [1-9]' "$(mnt 1)/status/metrics"
 }
 
+# After a timeout, changes of names fail at once for a moment. Lookups that wait only for this machine must not prolong that.
+names_change_again_after_an_outage_of_a_busy_machine() {
+	local top round
+
+	command -v inotifywait || skip "no inotifywait"
+	top=$(mnt 1)/cache/watched
+	wait_until 20 mkdir -p "$top"
+	inotifywait -m -e create "$top" >"$work/events" &
+	"$SOURCE/tests/mount/cache/new_directories.py" "$cluster/node2/http.sock" "$top" &
+	wait_until 20 test -s "$work/events"
+	for round in 1 2 3; do
+		kill -STOP "$(node_pid 2)" "$(node_pid 3)"
+		mkdir "$top/refused$round" || true # the nodes must go on in any case
+		kill -CONT "$(node_pid 2)" "$(node_pid 3)"
+		wait_until 10 mkdir -p "$top/made$round"
+	done
+}
+
 run_cases \
 	the_lookup_of_a_value_that_is_being_created_waits \
-	a_killed_program_ends_although_a_write_waits
+	a_killed_program_ends_although_a_write_waits \
+	names_change_again_after_an_outage_of_a_busy_machine
