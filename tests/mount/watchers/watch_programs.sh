@@ -84,7 +84,7 @@ a_read_after_an_event_is_never_older_than_the_event() {
 	begin 2
 	for node in 2 c1; do
 		start bash "$SOURCE/tests/mount/watchers/scripts/reader.sh" "$(mnt $node)/cache/${PWD##*/}" >"seen$node"
-		wait_until 10 ends_with "seen$node" ready
+		wait_until 10 grep -qx ready "seen$node" # the event for the creation of f may follow
 	done
 	for i in {1..20}; do
 		echo "$i" >"$there/moved.$i"
